@@ -30,6 +30,15 @@ quorate_module(lab_cli
        env_posix env raft wire base)
 quorate_embed(lab_cli playground_page playground.html)
 quorate_binary(quorate-lab cli/main.cc lab_cli)
+
+# `bench fleet` loads this library into servers, which do not have the sanitizers of this build.
+add_library(quorate-read-delay MODULE bench/fleet/preload/read_delay.cc)
+target_include_directories(quorate-read-delay PRIVATE "${PROJECT_SOURCE_DIR}")
+target_compile_options(quorate-read-delay PRIVATE -fno-sanitize=all)
+target_link_options(quorate-read-delay PRIVATE -fno-sanitize=all)
+set_target_properties(quorate-read-delay PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
+add_dependencies(quorate-lab quorate-read-delay)
+
 quorate_binary(playground_native playground/main.cc playground)
 quorate_benchmarks()
 

@@ -348,6 +348,20 @@ void add_fleet(CLI::App& bench, int& exit_code) {
   command->add_option("--pod-bytes", options.pod_bytes, "Size of a pod")
       ->check(CLI::Range(100, 10'000))
       ->capture_default_str();
+  command
+      ->add_option(
+          "--large-mib", options.large_mib,
+          "Total size of the objects of 64 KiB, and of those of 1 MiB, if a step uses them")
+      ->check(CLI::Range(1, 100'000))
+      ->capture_default_str();
+  command
+      ->add_option("--read-delay-us", options.read_delay_us,
+                   "Delay each read that misses the page cache by these microseconds; not for etcd")
+      ->check(CLI::Range(0, 1'000'000));
+  command
+      ->add_option("--sync-delay-us", options.sync_delay_us,
+                   "Delay each fsync and fdatasync by these microseconds")
+      ->check(CLI::Range(0, 1'000'000));
   command->add_option("--steps", options.steps, "Steps, separated by commas");
   command->add_option("--flag", options.flags,
                       "A flag for all servers, as in --flag=--election-timeout=500");

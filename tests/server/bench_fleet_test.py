@@ -5,6 +5,7 @@ import os
 import re
 import statistics
 import subprocess
+import sys
 import tempfile
 from pathlib import Path
 from xml.etree import ElementTree
@@ -61,6 +62,55 @@ def test_both_servers_lose_nothing_when_their_leader_is_killed(quorate_lab, etcd
         assert float(bar.removesuffix(" ms")) == pytest.approx(step["read_p50_ms"], abs=0.01 * (1 + step["read_p50_ms"]))
 
 
+@pytest.fixture
+def on_disk(monkeypatch):
+    """A folder whose files can leave the page cache. It also becomes the place of the benchmark's data."""
+    if output_of("stat", "--file-system", "--format=%T", "/var/tmp").strip() == "tmpfs":
+        pytest.skip("/var/tmp is in memory")
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as folder:
+        monkeypatch.setenv("TMPDIR", folder)
+        yield Path(folder)
+
+
+def test_large_values_and_delayed_syncs_reach_both_servers(quorate_lab, etcd):
+    results = measure(quorate_lab, f"{TINY} --members 1 --large-mib 2 --sync-delay-us 1000 --steps rate=0,seconds=1,"
+                                   "64kb=100,saturate=2,64kb=0,1mb=100,saturate=2,reads=1")
+    assert [fill["objects"] for fill in results["fill"]] == [2000 + 32 + 2] * 2
+    for server in "etcd", "quorate":
+        smaller, larger, reads = [step for step in results["step"] if step["server"] == server]
+        assert smaller["delayed_syncs"] > 0
+        assert smaller["value_bytes_per_write"] == 64 << 10
+        assert larger["value_bytes_per_write"] == reads["value_bytes_per_read"] == 1 << 20
+
+
+def test_a_cold_store_is_read_with_delays(quorate_lab, on_disk):
+    # The large objects exceed the write buffers, so the member has tables, and the restart empties its own caches.
+    results = measure(quorate_lab, f"{TINY} --servers quorate --members 1 --read-delay-us 100 "
+                                   "--large-mib 200 --steps rate=10,count,cold=20,1mb=1,restart")
+    warm, cold = results["step"]
+    assert warm["evictions"] == 0
+    assert cold["evictions"] > 0
+    assert cold["delayed_reads"] > 0
+
+
+def test_only_blocking_reads_of_cold_pages_are_delayed_and_their_delays_overlap(quorate_lab, on_disk):
+    (on_disk / "shared").write_bytes(bytes(24))
+    output_of(sys.executable, Path(__file__).with_name("delayed_reads.py"), on_disk, env={
+        "LD_PRELOAD": str(quorate_lab.with_name("libquorate-read-delay.so")),
+        "QUORATE_LAB_READ_DELAY": str(on_disk / "shared")})
+
+
+@pytest.mark.parametrize("options, remedy", [
+    ("--steps cold=5,steady", "--servers quorate"),
+    ("--read-delay-us 500", "--servers quorate"),
+    ("--steps cold=5,steady --servers quorate --dir /dev/shm", "choose a disk"),
+])
+def test_a_condition_without_effect_is_refused(quorate_lab, options, remedy):
+    done = run(quorate_lab, "bench", "fleet", *options.split())
+    assert done.returncode == 1
+    assert remedy in done.stderr
+
+
 def test_the_error_without_etcd_names_the_package(quorate_lab):
     done = run(quorate_lab, "bench", "fleet", env={"PATH": "/nowhere"})
     assert done.returncode == 1
@@ -91,6 +141,13 @@ def test_every_step_works(quorate_lab):
     measure(quorate_lab, f"{TINY} --servers quorate --steps seconds=2,steady,reads=10,old-watch,compact,count,pages=300,list,"
             "stream,hash,backup,join,restart,kill-leader,stop-leader,connections=200,watches=2000,leases=1000,expiry,"
             "compact-every=1,saturate,overload")
+
+
+@pytest.mark.night
+def test_resources_without_writes_do_not_stop_the_compactions(quorate_lab):
+    # A second compaction at the same revision would fail.
+    measure(quorate_lab, f"{TINY} --servers quorate --large-mib 4 --steps rate=4,seconds=2,64kb=100,steady,compact,restart,"
+            "64kb=0,1mb=100,steady,old-watch,compact,kill-leader,1mb=0,steady")
 
 
 def assert_no_reports(folder):

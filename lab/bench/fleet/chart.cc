@@ -212,8 +212,9 @@ StepSummary summarize(const StepResult& result) {
     case StepKind::kOverload:
       return {"Write during overload", per_write};
     case StepKind::kReads:
-      return {fmt::format("Read, {} at a time", step.number),
-              per_request(result.reads, static_cast<double>(result.reads.count()))};
+      return {
+          fmt::format("Read, {} at a time", step.number),
+          per_request(result.reads.latencies, static_cast<double>(result.reads.latencies.count()))};
     case StepKind::kPages:
       return {fmt::format("List in pages of {}", step.number), whole};
     case StepKind::kList:
@@ -227,10 +228,19 @@ StepSummary summarize(const StepResult& result) {
   }
 }
 
+// Returns the conditions of a step, as a suffix for its title.
+std::string conditions(const FleetStep& step) {
+  std::string text = step.evictions_per_second > 0 ? ", cold" : "";
+  text += step.large.of_64_kib > 0 ? ", 64 KiB" : "";
+  text += step.large.of_1_mib > 0 ? ", 1 MiB" : "";
+  return text;
+}
+
 std::string draw_bars(const std::vector<ServerResult>& results, std::size_t step) {
   std::string svg = fmt::format(
       "<path d='M{0} 0H{1}' stroke='#ddd'/><text x='{0}' y='23' font-size='14'>{2}</text>\n",
-      kMargin, left_of(kFigures.size()), summarize(results.front().steps[step]).title);
+      kMargin, left_of(kFigures.size()),
+      summarize(results.front().steps[step]).title + conditions(results.front().steps[step].step));
   for (std::size_t figure = 0; figure < kFigures.size(); ++figure) {
     double highest = 0;
     for (const ServerResult& result : results) {

@@ -101,18 +101,19 @@ Result<void> Disturbances::clean_up() {
   return {};
 }
 
-Result<void> Disturbances::read_pods(std::uint32_t window, Duration length,
-                                     Percentiles& latencies) {
+Result<void> Disturbances::read_objects(const FleetStep& step, ReadCounts& reads) {
   struct Read {
+    const Resource* resource;
     std::string key;
     Instant start;
   };
   std::unordered_map<std::size_t, Read> running;
   pb::RangeRequest request;
   const auto make_request = [&](std::size_t number) {
-    const auto pod = static_cast<std::uint32_t>(random_.below(pods_.count()));
+    const Resource& resource = resources_[step.large.choose(number, kPods)];
+    const auto object = static_cast<std::uint32_t>(random_.below(resource.count()));
     // A repeated call keeps its key and its start.
-    running.try_emplace(number, Read{pods_.key(pod), env::read_clock()});
+    running.try_emplace(number, Read{&resource, resource.key(object), env::read_clock()});
     request.set_key(running.at(number).key);
     return request.SerializeAsString();
   };
@@ -120,16 +121,17 @@ Result<void> Disturbances::read_pods(std::uint32_t window, Duration length,
   const auto on_response = [&](std::size_t number, std::string_view bytes) -> Result<void> {
     const Read read = std::move(running.at(number));
     running.erase(number);
-    latencies.add(env::read_clock() - read.start);
+    reads.latencies.add(env::read_clock() - read.start);
     QUORATE_RETURN_IF_ERROR(parse_response(bytes, response));
     if (response.kvs_size() != 1 || response.kvs(0).key() != read.key) {
       return corrupt("a read has not found " + read.key);
     }
-    QUORATE_RETURN_IF_ERROR(pods_.check_value(response.kvs(0)));
+    QUORATE_RETURN_IF_ERROR(read.resource->check_value(response.kvs(0)));
+    reads.value_bytes += response.kvs(0).value().size();
     return {};
   };
-  return leader_client().call_many(kRangePath, SIZE_MAX, window, make_request, on_response,
-                                   env::read_clock() + length);
+  return leader_client().call_many(kRangePath, SIZE_MAX, step.number, make_request, on_response,
+                                   env::read_clock() + step.length);
 }
 
 // ---- Work that grows with the store
@@ -188,8 +190,9 @@ Result<void> Disturbances::stream() {
   return check.finish();
 }
 
-Result<void> Disturbances::watch_history(const Resource& resource) {
-  const std::int64_t target = load_.progress().watched_revision;
+Result<void> Disturbances::watch_history() {
+  const Resource& resource = resources_[kLeaseObjects];
+  const std::int64_t target = load_.progress().lease_revision;
   std::int64_t reached = history_start_;
   pb::WatchResponse response;
   Responses responses{[&](std::string_view bytes) -> Result<void> {

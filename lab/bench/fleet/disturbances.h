@@ -15,8 +15,13 @@ namespace quorate::bench {
 class Disturbances {
  public:
   Disturbances(const Setting& setting, ServerCluster& cluster, FleetLoad& load,
-               const Resource& pods, std::int64_t revision)
-      : setting_(setting), cluster_(cluster), load_(load), pods_(pods), history_start_(revision) {}
+               const Resources& resources, std::int64_t revision)
+      : setting_(setting),
+        cluster_(cluster),
+        load_(load),
+        resources_(resources),
+        pods_(resources[kPods]),
+        history_start_(revision) {}
 
   // Finds the leader, which receives the requests of the next disturbance.
   Result<void> prepare();
@@ -24,16 +29,16 @@ class Disturbances {
   // return to a restarted member.
   Result<void> clean_up();
 
-  // Reads random pods, `window` at a time, and adds the time of each read to `latencies`.
-  Result<void> read_pods(std::uint32_t window, Duration length, Percentiles& latencies);
+  // Reads random pods or large objects, as the step says, and adds each read to `reads`.
+  Result<void> read_objects(const FleetStep& step, ReadCounts& reads);
 
   Result<void> compact(std::int64_t revision, bool physical);
   Result<void> count();
   // Lists all pods. A `page_size` of 0 requests them at once.
   Result<void> list(std::uint32_t page_size);
   Result<void> stream();
-  // Reads all changes of a resource since the last compaction.
-  Result<void> watch_history(const Resource& resource);
+  // Reads all changes of the Lease objects since the last compaction.
+  Result<void> watch_history();
   Result<void> compare_hashes();
   Result<void> backup();
 
@@ -70,6 +75,7 @@ class Disturbances {
   const Setting& setting_;
   ServerCluster& cluster_;
   FleetLoad& load_;
+  const Resources& resources_;
   const Resource& pods_;
   Random random_{1};
   std::size_t leader_ = 0;

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <optional>
 #include <thread>
 
 #include <fmt/format.h>
@@ -14,6 +15,7 @@
 #include "lab/bench/fleet/disturbances.h"
 #include "lab/bench/fleet/monitor.h"
 #include "lab/bench/fleet/report.h"
+#include "lab/bench/fleet/slow_disk.h"
 
 namespace quorate::bench {
 namespace {
@@ -32,12 +34,13 @@ constexpr std::size_t kOverloadWritesPerClient = 9000;
 class StepRunner {
  public:
   StepRunner(const Setting& setting, ServerCluster& cluster, const FleetLoad::Setup& setup,
-             FleetLoad& load)
+             FleetLoad& load, const DiskDelays& delays)
       : setting_(setting),
         cluster_(cluster),
         setup_(setup),
         load_(load),
-        disturbances_(setting, cluster, load, setup.pods, setup.revision),
+        delays_(delays),
+        disturbances_(setting, cluster, load, setup.resources, setup.revision),
         monitor_(cluster, setup.recorder),
         load_thread_([this] {
           while (!stops_) {
@@ -53,7 +56,11 @@ class StepRunner {
 
   // Returns an error if the run cannot continue. A refused disturbance is only noted in the result.
   Result<StepResult> run(const FleetStep& step) {
-    load_.set_pace({.rate = step.rate});
+    load_.set_pace({.rate = step.rate, .large = step.large});
+    cold_files_.reset();
+    if (step.evictions_per_second > 0) {
+      cold_files_.emplace(cluster_.directory(), Duration{1s} / step.evictions_per_second);
+    }
     QUORATE_RETURN_IF_ERROR(wait_until(env::read_clock() + kBetweenSteps));
     if (step.kind == StepKind::kExpiry) {
       QUORATE_RETURN_IF_ERROR(wait_until(disturbances_.expiry_time()));
@@ -63,11 +70,16 @@ class StepRunner {
     QUORATE_RETURN_IF_ERROR(term_before);
     StepResult result;
     result.step = step;
+    const std::uint64_t reads_before = delays_.delayed_reads();
+    const std::uint64_t syncs_before = delays_.delayed_syncs();
     const Recorder::Step start = setup_.recorder.begin_step(env::read_clock());
     QUORATE_RETURN_IF_ERROR(measure(start, result));
     QUORATE_RETURN_IF_ERROR(
         await_writes([&] { return setup_.recorder.counts(start).pending == 0; }));
     result.counts = setup_.recorder.counts(start);
+    result.evictions = cold_files_ ? cold_files_->evictions() : 0;
+    result.delayed_reads = delays_.delayed_reads() - reads_before;
+    result.delayed_syncs = delays_.delayed_syncs() - syncs_before;
     QUORATE_RETURN_IF_ERROR(disturbances_.clean_up());
     const auto term_after = term();
     QUORATE_RETURN_IF_ERROR(term_after);
@@ -125,7 +137,7 @@ class StepRunner {
       case StepKind::kOverload:
         return hold({number * capacity_, kOverloadWritesPerClient * setup_.clients}, result);
       case StepKind::kReads:
-        return disturbances_.read_pods(number, result.step.length, result.reads);
+        return disturbances_.read_objects(result.step, result.reads);
       case StepKind::kCompact:
         return disturbances_.compact(load_.progress().watched_revision, true);
       case StepKind::kCount:
@@ -137,7 +149,7 @@ class StepRunner {
       case StepKind::kStream:
         return disturbances_.stream();
       case StepKind::kOldWatch:
-        return disturbances_.watch_history(setup_.leases);
+        return disturbances_.watch_history();
       case StepKind::kHash:
         return disturbances_.compare_hashes();
       case StepKind::kBackup:
@@ -164,8 +176,9 @@ class StepRunner {
 
   // Keeps a pace for the length of the step. As in Kubernetes, each compaction removes the history
   // before the previous one, and a failed compaction is not repeated.
-  Result<void> hold(const Pace& pace, StepResult& result) {
+  Result<void> hold(Pace pace, StepResult& result) {
     const FleetStep& step = result.step;
+    pace.large = step.large;
     load_.set_pace(pace);
     const Instant end = env::read_clock() + step.length;
     for (Instant next = env::read_clock() + step.compact_every;
@@ -178,7 +191,8 @@ class StepRunner {
       }
     }
     QUORATE_RETURN_IF_ERROR(wait_until(end));
-    load_.set_pace({.rate = step.rate, .max_outstanding = pace.max_outstanding});
+    load_.set_pace(
+        {.rate = step.rate, .max_outstanding = pace.max_outstanding, .large = step.large});
     return {};
   }
 
@@ -221,6 +235,8 @@ class StepRunner {
   ServerCluster& cluster_;
   const FleetLoad::Setup& setup_;
   FleetLoad& load_;
+  const DiskDelays& delays_;
+  std::optional<ColdFiles> cold_files_;
   Disturbances disturbances_;
   Monitor monitor_;
   std::uint64_t capacity_ = 0;  // writes per second in the last `saturate`
@@ -248,30 +264,44 @@ Result<void> check_nothing_lost(const Setting& setting, const FleetLoad::Setup& 
   };
   load.set_pace({});
   QUORATE_RETURN_IF_ERROR(receive_until([&] { return load.progress().pending == 0; }));
-  for (Resource* resource : {&setup.leases, &setup.pods}) {
+  for (Resource& resource : setup.resources) {
     for (std::size_t member = 0; member < setup.cluster.size(); ++member) {
-      QUORATE_RETURN_IF_ERROR(check_objects(setting, setup.cluster.port(member), *resource));
+      QUORATE_RETURN_IF_ERROR(check_objects(setting, setup.cluster.port(member), resource));
     }
-    QUORATE_RETURN_IF_ERROR(receive_until([&] { return resource->watches_are_current(); }));
-    QUORATE_RETURN_IF_ERROR(resource->check_watches_complete());
+    QUORATE_RETURN_IF_ERROR(receive_until([&] { return resource.watches_are_current(); }));
+    QUORATE_RETURN_IF_ERROR(resource.check_watches_complete());
   }
   return {};
+}
+
+Resources make_resources(const FleetOptions& options, const std::vector<FleetStep>& steps) {
+  const auto large = [&](ResourceKind kind, const char* name, std::uint32_t kibibytes) {
+    const bool is_used = std::ranges::any_of(
+        steps, [&](const FleetStep& step) { return step.large.percent(kind) > 0; });
+    return Resource{name, is_used ? options.large_mib * 1024 / kibibytes : 0,
+                    std::size_t{kibibytes} << 10U, options.clients};
+  };
+  return {Resource{"leases", options.nodes, kLeaseObjectBytes, options.clients},
+          Resource{"pods", options.pods, options.pod_bytes, options.clients},
+          large(k64KibObjects, "configmaps", 64), large(k1MibObjects, "secrets", 1024)};
 }
 
 // The measurement of one server.
 class ServerRun {
  public:
-  ServerRun(const Setting& setting, const FleetOptions& options, const Find& find,
+  ServerRun(const Setting& setting, const FleetOptions& options,
+            const std::vector<FleetStep>& steps, const DiskDelays& delays, const Find& find,
             ServerResult& result)
       : setting_(setting),
         options_(options),
+        steps_(steps),
+        delays_(delays),
         find_(find),
         result_(result),
-        leases_("leases", options.nodes, kLeaseObjectBytes, options.clients),
-        pods_("pods", options.pods, options.pod_bytes, options.clients) {}
+        resources_(make_resources(options, steps)) {}
 
-  Result<void> run(const ClusterOptions& server, const std::vector<FleetStep>& steps) {
-    const auto started = ServerCluster::start(setting_, server);
+  Result<void> run(const ClusterOptions& server) {
+    const auto started = start_cluster(server);
     QUORATE_RETURN_IF_ERROR(started);
     ServerCluster& cluster = *started.value();
     const auto leader = cluster.leader();
@@ -282,10 +312,10 @@ class ServerRun {
     QUORATE_RETURN_IF_ERROR(revision);
 
     Recorder recorder{env::read_clock()};
-    const FleetLoad::Setup setup{cluster,          recorder,       leases_,         pods_,
+    const FleetLoad::Setup setup{cluster,          recorder,       resources_,
                                  options_.clients, leader.value(), revision.value()};
     FleetLoad load{setup};
-    const Result<void> done = run_steps(StepRunner{setting_, cluster, setup, load}, steps);
+    const Result<void> done = run_steps(StepRunner{setting_, cluster, setup, load, delays_});
     result_.timeline = recorder.timeline();
     describe_timeline(result_, find_);
     QUORATE_RETURN_IF_ERROR(done);
@@ -300,17 +330,33 @@ class ServerRun {
   }
 
  private:
+  Result<std::unique_ptr<ServerCluster>> start_cluster(ClusterOptions server) {
+    if (!delays_.reads) {
+      return ServerCluster::start(setting_, server);
+    }
+    server.launcher = delays_.reads->launcher();
+    const std::uint64_t reads_before = delays_.reads->checked_reads();
+    auto started = ServerCluster::start(setting_, server);
+    if (started && delays_.reads->checked_reads() == reads_before) {
+      return invalid(
+          "--read-delay-us has no effect on this program; use a dynamically linked build");
+    }
+    return started;
+  }
+
   Result<void> fill(ServerCluster& cluster, std::size_t leader) {
     const Instant start = env::read_clock();
-    QUORATE_RETURN_IF_ERROR(create_objects(setting_, cluster.port(leader), pods_));
-    QUORATE_RETURN_IF_ERROR(create_objects(setting_, cluster.port(leader), leases_));
+    std::uint64_t objects = 0;
+    for (const ResourceKind kind : {k1MibObjects, k64KibObjects, kPods, kLeaseObjects}) {
+      QUORATE_RETURN_IF_ERROR(create_objects(setting_, cluster.port(leader), resources_[kind]));
+      objects += resources_[kind].count();
+    }
     for (std::size_t member = 0; member < cluster.size(); ++member) {
       QUORATE_RETURN_IF_ERROR(cluster.await_read(member, true));
     }
     const double seconds = in_seconds(env::read_clock() - start);
     const double memory = in_mib(static_cast<double>(cluster.memory_bytes("VmHWM")));
     const double disk = in_mib(cluster.disk_bytes());
-    const std::uint64_t objects = options_.pods + options_.nodes;
     find_({fleet_json(result_, "fill")
                .add("objects", objects)
                .add("took_s", seconds)
@@ -322,9 +368,9 @@ class ServerRun {
     return {};
   }
 
-  Result<void> run_steps(StepRunner runner, const std::vector<FleetStep>& steps) {
-    for (const FleetStep& step : steps) {
-      setting_.progress(step.name, result_.steps.size() + 1, steps.size());
+  Result<void> run_steps(StepRunner runner) {
+    for (const FleetStep& step : steps_) {
+      setting_.progress(step.name, result_.steps.size() + 1, steps_.size());
       const auto measured = runner.run(step);
       if (!measured) {
         return Error{measured.error().code, step.name + ": " + measured.error().message};
@@ -337,16 +383,20 @@ class ServerRun {
 
   const Setting& setting_;
   const FleetOptions& options_;
+  const std::vector<FleetStep>& steps_;
+  const DiskDelays& delays_;
   const Find& find_;
   ServerResult& result_;
-  Resource leases_;
-  Resource pods_;
+  Resources resources_;
 };
 
+bool is_etcd(const std::string& server) {
+  return std::filesystem::path{server}.filename().string().starts_with("etcd");
+}
+
 Result<ClusterOptions> cluster_options(const FleetOptions& options, const std::string& server) {
-  const bool is_etcd = std::filesystem::path{server}.filename().string().starts_with("etcd");
   ClusterOptions cluster{
-      .kind = is_etcd ? ServerKind::kEtcd : ServerKind::kQuorate,
+      .kind = is_etcd(server) ? ServerKind::kEtcd : ServerKind::kQuorate,
       .size = options.members,
       .flags = {fmt::format("--quota-backend-bytes={}", std::uint64_t{256} << 30U)}};
   cluster.flags.insert(cluster.flags.end(), options.flags.begin(), options.flags.end());
@@ -360,6 +410,43 @@ Result<ClusterOptions> cluster_options(const FleetOptions& options, const std::s
     cluster.program = std::filesystem::absolute(server);
   }
   return cluster;
+}
+
+// Returns an error if a condition of the run would have no effect on a server.
+Result<void> check_conditions(const Setting& setting, const FleetOptions& options,
+                              const std::vector<FleetStep>& steps) {
+  const bool is_cold = std::ranges::any_of(
+      steps, [](const FleetStep& step) { return step.evictions_per_second > 0; });
+  if (!is_cold && options.read_delay_us == 0) {
+    return {};
+  }
+  if (std::ranges::any_of(options.servers, is_etcd)) {
+    return invalid(
+        "cold=N and --read-delay-us do not affect etcd, because it maps its file into memory; "
+        "leave it out with --servers quorate");
+  }
+  if (is_in_memory(setting.directory)) {
+    return invalid(
+        fmt::format("cold=N and --read-delay-us have no effect in {}, which is in memory; choose a "
+                    "disk with --dir",
+                    setting.directory));
+  }
+  return {};
+}
+
+Result<DiskDelays> start_delays(const FleetOptions& options) {
+  DiskDelays delays;
+  if (options.read_delay_us > 0) {
+    auto reads = ReadDelay::create(std::chrono::microseconds{options.read_delay_us});
+    QUORATE_RETURN_IF_ERROR(reads);
+    delays.reads = std::move(reads.value());
+  }
+  if (options.sync_delay_us > 0) {
+    auto syncs = SyncDelay::install(std::chrono::microseconds{options.sync_delay_us});
+    QUORATE_RETURN_IF_ERROR(syncs);
+    delays.syncs = std::move(syncs.value());
+  }
+  return delays;
 }
 
 void allow_many_connections() {
@@ -383,6 +470,7 @@ Result<void> save(const FleetOptions& options, const char* ending, const std::st
 Result<void> bench_fleet(const Setting& setting, const FleetOptions& options, const Find& find) {
   const auto steps = parse_steps(options.steps, options.nodes * 11 / 100);
   QUORATE_RETURN_IF_ERROR(steps);
+  QUORATE_RETURN_IF_ERROR(check_conditions(setting, options, steps.value()));
   for (const std::string& server : options.servers) {
     QUORATE_RETURN_IF_ERROR(cluster_options(options, server));
   }
@@ -393,6 +481,8 @@ Result<void> bench_fleet(const Setting& setting, const FleetOptions& options, co
     find(finding);
   };
   allow_many_connections();
+  const auto delays = start_delays(options);
+  QUORATE_RETURN_IF_ERROR(delays);
   const std::string title = fmt::format(
       "{} nodes and {} pods on {} {}, {} TLS", options.nodes, options.pods, options.members,
       options.members == 1 ? "member" : "members", setting.uses_tls ? "with mutual" : "without");
@@ -400,8 +490,9 @@ Result<void> bench_fleet(const Setting& setting, const FleetOptions& options, co
   std::string failures;
   for (const std::string& server : options.servers) {
     results.emplace_back().server = server;
-    const auto done = ServerRun{setting, options, collect, results.back()}.run(
-        cluster_options(options, server).value(), steps.value());
+    const auto done =
+        ServerRun{setting, options, steps.value(), delays.value(), collect, results.back()}.run(
+            cluster_options(options, server).value());
     if (!done) {
       failures +=
           fmt::format("{}{}: {}", failures.empty() ? "" : "; ", server, done.error().message);

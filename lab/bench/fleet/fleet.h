@@ -4,6 +4,7 @@
 //     the caller's thread   runs the steps (fleet.cc), which disturb the cluster (disturbances.h)
 //     FleetLoad's thread    writes and watches, and checks every response (resource.h)
 //     Monitor's threads     probe the members, and measure their memory and disk space
+//     slow_disk.h's threads evict files from the page cache, and delay syncs
 //
 // The Recorder collects the measurements of all threads, and report.h presents them.
 #pragma once
@@ -24,6 +25,9 @@ struct FleetOptions {
   std::uint32_t nodes = 10'000;
   std::uint32_t pods = 50'000;
   std::uint32_t pod_bytes = 4000;
+  std::uint32_t large_mib = 64;  // of each size of large objects
+  std::uint32_t read_delay_us = 0;
+  std::uint32_t sync_delay_us = 0;
   std::string steps = "steady,compact,count,pages,list,kill-leader";
   std::vector<std::string> flags;  // for all servers
   std::string output;              // the path of the result files without their endings, or empty

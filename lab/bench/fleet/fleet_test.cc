@@ -1,11 +1,17 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <unistd.h>
 
+#include <array>
+#include <cerrno>
 #include <cmath>
+#include <set>
+#include <thread>
 
 #include "lab/bench/fleet/recorder.h"
 #include "lab/bench/fleet/resource.h"
 #include "lab/bench/fleet/schedule.h"
+#include "lab/bench/fleet/slow_disk.h"
 
 namespace quorate::bench {
 namespace {
@@ -119,6 +125,44 @@ TEST(FleetSchedule, ASettingAffectsOnlyLaterSteps) {
   EXPECT_EQ(steps[0].number, 10'000U);
   EXPECT_EQ(steps[1].rate, 0U);
   EXPECT_EQ(steps[1].number, 500U);
+}
+
+TEST(FleetSchedule, EachKindOfObjectsGetsItsShare) {
+  const LargeShares large = parse_steps("64kb=7,1mb=2,steady", 11).value().front().large;
+  std::array<int, kResourceKinds> requests{};
+  for (std::uint64_t request = 0; request < 100; ++request) {
+    ++requests[large.choose(request, kPods)];
+  }
+  EXPECT_THAT(requests, testing::ElementsAre(0, 91, 7, 2));
+  EXPECT_THAT(error_of(parse_steps("64kb=100,1mb=1,steady", 11)), HasSubstr("exceed 100 percent"));
+}
+
+TEST(FleetValues, NoWordOfALargeValueRepeats) {
+  std::string value;
+  Resource{"large", 1, std::size_t{64} << 10U, 1}.make_value(0, 1, value);
+  std::set<std::string> words;
+  for (std::size_t at = 0; at + 8 <= value.size(); ++at) {
+    words.insert(value.substr(at, 8));
+  }
+  EXPECT_EQ(words.size(), value.size() - 7);
+}
+
+TEST(FleetSyncDelay, HoldsTheSyncsOfSeveralThreadsAtOnce) {
+  // The filter stays with the thread that installs it.
+  std::thread{[] {
+    auto delay = SyncDelay::install(24h);
+    ASSERT_EQ(error_of(delay), "");
+    // A call that is still held at the end fails with ENOSYS. A released one would fail with EBADF.
+    const auto expect_held = [](int (*sync)(int)) { EXPECT_EQ(sync(-1) == 0 ? 0 : errno, ENOSYS); };
+    std::thread first{expect_held, ::fsync};
+    std::thread second{expect_held, ::fdatasync};
+    while (delay.value()->delayed_syncs() < 2) {
+      std::this_thread::yield();
+    }
+    delay.value().reset();
+    first.join();
+    second.join();
+  }}.join();
 }
 
 TEST(FleetSchedule, AnErrorNamesTheStep) {

@@ -27,16 +27,17 @@ std::string watch_request(const Resource& resource, std::int64_t start_revision)
 }
 
 FleetLoad::FleetLoad(const Setup& setup) : setup_(setup) {
-  targets_[0].resource = &setup.leases;
-  targets_[1].resource = &setup.pods;
-  for (Target& target : targets_) {
+  for (std::size_t kind = 0; kind < targets_.size(); ++kind) {
+    Target& target = targets_[kind];
+    target.resource = &setup.resources[kind];
     const std::vector<std::uint32_t> order = target.resource->shuffled(2);
     target.idle_objects.assign(order.begin(), order.end());
-    for (std::size_t client = 0; client < setup.clients; ++client) {
+    for (std::size_t client = 0; client < setup.clients && !order.empty(); ++client) {
       Channel& channel = target.channels.emplace_back();
       channel.load = this;
       channel.resource = target.resource;
       channel.client = client;
+      channel.start_revision = setup.revision;
     }
   }
 }
@@ -82,6 +83,8 @@ void FleetLoad::turn() {
 
 void FleetLoad::exchange_with_other_threads(Instant now) {
   progress_.pending = backlog_.size() + outstanding();
+  progress_.lease_revision = setup_.resources[kLeaseObjects].watched_revision(0);
+  advance_unused_watches();
   progress_.watched_revision = INT64_MAX;
   for (const Target& target : targets_) {
     for (const Channel& channel : target.channels) {
@@ -94,6 +97,21 @@ void FleetLoad::exchange_with_other_threads(Instant now) {
     pace_ = *std::exchange(new_pace_, std::nullopt);
     pace_start_ = now;
     planned_ = 0;
+  }
+}
+
+// A resource whose share of the writes is zero has no new events. Its watches follow the newest
+// revision, because they would otherwise prevent all compactions.
+void FleetLoad::advance_unused_watches() {
+  for (const ResourceKind kind : {kLeaseObjects, kPods, k64KibObjects, k1MibObjects}) {
+    Target& target = targets_[kind];
+    if (pace_.large.percent(kind) == 0 && !target.has_abandoned_write &&
+        target.idle_objects.size() == target.resource->count() &&
+        target.resource->watches_are_current()) {
+      for (Channel& channel : target.channels) {
+        channel.start_revision = std::max(channel.start_revision, newest_revision_);
+      }
+    }
   }
 }
 
@@ -110,6 +128,7 @@ void FleetLoad::recover(Instant now) {
   }
   for (Write* write : std::exchange(to_repeat_, {})) {
     if (now > write->plan.start + kWriteTimeout) {
+      targets_[write->plan.resource].has_abandoned_write = true;
       finish(*write, WriteOutcome::kTimedOut);
     } else {
       send(*write);
@@ -143,8 +162,9 @@ Instant FleetLoad::next_start() const {
 }
 
 void FleetLoad::plan_write(Instant start) {
-  const bool is_pod = ++planned_ % 11 == 0;
-  backlog_.push_back({start, setup_.recorder.on_planned(start), is_pod ? 1U : 0U});
+  const ResourceKind small = ++planned_ % 11 == 0 ? kPods : kLeaseObjects;
+  backlog_.push_back(
+      {start, setup_.recorder.on_planned(start), pace_.large.choose(planned_, small)});
 }
 
 void FleetLoad::start_writes(Instant now) {
@@ -193,6 +213,7 @@ Result<void> FleetLoad::on_response(Write& write, std::string_view bytes) {
     return resource.check_conflict(write.object, conflicting_object(response_));
   }
   resource.on_acknowledged(write.object, response_.header().revision());
+  newest_revision_ = std::max(newest_revision_, response_.header().revision());
   return {};
 }
 
@@ -210,8 +231,10 @@ void FleetLoad::on_call_ended(Write& write, const client::CallEnd& end) {
 }
 
 void FleetLoad::finish(Write& write, WriteOutcome outcome) {
-  setup_.recorder.on_write_ended(write.plan.step, write.plan.start, env::read_clock(), outcome);
-  targets_[write.plan.resource].idle_objects.push_back(write.object);
+  Target& target = targets_[write.plan.resource];
+  setup_.recorder.on_write_ended(write.plan.step, write.plan.start, env::read_clock(), outcome,
+                                 target.resource->value_bytes());
+  target.idle_objects.push_back(write.object);
   unused_.push_back(&write);
 }
 
@@ -236,8 +259,8 @@ void FleetLoad::note(const Result<void>& check) {
   }
 }
 
-std::int64_t FleetLoad::watched_revision(const Channel& channel) const {
-  return std::max(setup_.revision, channel.resource->watched_revision(channel.client));
+std::int64_t FleetLoad::watched_revision(const Channel& channel) {
+  return std::max(channel.start_revision, channel.resource->watched_revision(channel.client));
 }
 
 }  // namespace quorate::bench

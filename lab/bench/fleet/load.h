@@ -1,6 +1,7 @@
 // FleetLoad: the API servers of a Kubernetes cluster. Ten of eleven writes update the Lease object
-// of a node, and the other one updates a pod. As in Kubernetes, each client has one connection for
-// each resource, on which it writes, and watches all objects with their previous values.
+// of a node, and the other one updates a pod, unless a share goes to large objects. As in
+// Kubernetes, each client has one connection for each resource, on which it writes, and watches all
+// objects with their previous values.
 #pragma once
 
 #include <array>
@@ -21,6 +22,7 @@ struct Pace {
   std::uint64_t rate = 0;              // planned writes per second
   std::size_t max_outstanding = 1000;  // further writes wait in the clients
   bool saturates = false;              // a write starts whenever another one ends
+  LargeShares large{};
 };
 
 struct LoadProgress {
@@ -28,6 +30,7 @@ struct LoadProgress {
   std::uint64_t events = 0;           // of all watches
   std::size_t pending = 0;            // planned writes that have not ended
   std::int64_t watched_revision = 0;  // every watch has reached this revision
+  std::int64_t lease_revision = 0;    // of the last event of a Lease object, or 0
   Result<void> check;                 // the first wrong response
 };
 
@@ -36,8 +39,7 @@ class FleetLoad {
   struct Setup {
     const ServerCluster& cluster;
     Recorder& recorder;
-    Resource& leases;
-    Resource& pods;
+    Resources& resources;
     std::size_t clients;
     std::size_t first_member;  // the member of the first client; the next client uses the next one
     std::int64_t revision;     // the watches begin after this revision
@@ -58,7 +60,7 @@ class FleetLoad {
   struct PlannedWrite {
     Instant start;
     Recorder::Step step;
-    std::size_t resource = 0;
+    ResourceKind resource = kLeaseObjects;
   };
 
   // The connection of one client for one resource. It receives the messages of its watch.
@@ -72,6 +74,7 @@ class FleetLoad {
     std::size_t member = 0;
     GrpcConnection* connection = nullptr;
     bool watches = false;
+    std::int64_t start_revision = 0;  // the watch needs no event up to this revision
   };
 
   struct Write final : client::CallListener {
@@ -92,9 +95,11 @@ class FleetLoad {
     std::deque<Channel> channels;
     std::deque<std::uint32_t> idle_objects;  // objects without a write, in the order of their turns
     std::size_t calls = 0;
+    bool has_abandoned_write = false;  // such a write can take effect at any time
   };
 
   void exchange_with_other_threads(Instant now);
+  void advance_unused_watches();
   void reconnect(Channel& channel, std::optional<std::size_t> killed_member);
   void recover(Instant now);
   [[nodiscard]] Instant next_start() const;
@@ -106,14 +111,15 @@ class FleetLoad {
   void finish(Write& write, WriteOutcome outcome);
   Result<void> on_events(Channel& channel, std::string_view bytes);
   void note(const Result<void>& check);
-  [[nodiscard]] std::int64_t watched_revision(const Channel& channel) const;
+  [[nodiscard]] static std::int64_t watched_revision(const Channel& channel);
   [[nodiscard]] std::size_t outstanding() const { return writes_.size() - unused_.size(); }
 
   Setup setup_;
-  std::array<Target, 2> targets_;  // leases and pods
+  std::array<Target, kResourceKinds> targets_;
   Pace pace_;
   Instant pace_start_;
-  std::uint64_t planned_ = 0;  // since pace_start_
+  std::uint64_t planned_ = 0;         // since pace_start_
+  std::int64_t newest_revision_ = 0;  // of all acknowledged writes
   Instant next_recovery_;
   std::deque<PlannedWrite> backlog_;
   std::deque<Write> writes_;

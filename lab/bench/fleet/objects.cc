@@ -38,16 +38,17 @@ const mvccpb::KeyValue& conflicting_object(const etcdserverpb::TxnResponse& resp
 }
 
 Result<void> create_objects(const Setting& setting, const ClientPort& port, Resource& resource) {
-  static constexpr std::size_t kBatch = 100;
+  const std::size_t batch_size =
+      std::clamp<std::size_t>(1'000'000 / resource.value_bytes(), 1, 100);
   constexpr std::size_t kWindow = 8;
   const std::vector<std::uint32_t> order = resource.shuffled(1);
   const auto batch = [&](std::size_t number) {
-    return std::span{order}.subspan(number * kBatch,
-                                    std::min(kBatch, order.size() - number * kBatch));
+    return std::span{order}.subspan(number * batch_size,
+                                    std::min(batch_size, order.size() - number * batch_size));
   };
   // The comparison of the first object makes the transaction idempotent.
   const auto make_request = [&](std::size_t number) {
-    setting.progress("creating objects", number * kBatch, order.size());
+    setting.progress("creating objects", number * batch_size, order.size());
     etcdserverpb::TxnRequest request = empty_update();
     set_update(resource, batch(number).front(), request);
     for (const std::uint32_t object : batch(number).subspan(1)) {
@@ -66,15 +67,15 @@ Result<void> create_objects(const Setting& setting, const ClientPort& port, Reso
     }
     return {};
   };
-  return BlockingClient{setting, port}.call_many(kTxnPath, (order.size() + kBatch - 1) / kBatch,
-                                                 kWindow, make_request, on_response);
+  return BlockingClient{setting, port}.call_many(
+      kTxnPath, (order.size() + batch_size - 1) / batch_size, kWindow, make_request, on_response);
 }
 
 Result<void> check_objects(const Setting& setting, const ClientPort& port, Resource& resource) {
-  constexpr std::size_t kPage = 2000;
+  const std::size_t page_size = std::min<std::size_t>(20'000'000 / resource.value_bytes(), 2000);
   constexpr std::size_t kPagesWithValues = 50;
   const auto first_of = [&](std::size_t page) {
-    return std::min(static_cast<std::uint32_t>(page * kPage), resource.count());
+    return std::min(static_cast<std::uint32_t>(page * page_size), resource.count());
   };
   const auto make_request = [&](std::size_t page) {
     setting.progress("checking objects", first_of(page), resource.count());
@@ -99,8 +100,8 @@ Result<void> check_objects(const Setting& setting, const ClientPort& port, Resou
     }
     return {};
   };
-  return BlockingClient{setting, port}.call_many(kRangePath, (resource.count() + kPage - 1) / kPage,
-                                                 2, make_request, on_response);
+  return BlockingClient{setting, port}.call_many(
+      kRangePath, (resource.count() + page_size - 1) / page_size, 2, make_request, on_response);
 }
 
 }  // namespace quorate::bench

@@ -18,7 +18,7 @@ const mvccpb::KeyValue& conflicting_object(const etcdserverpb::TxnResponse& resp
 // Creates the objects in a random order, so that a list cannot read the disk sequentially.
 Result<void> create_objects(const Setting& setting, const ClientPort& port, Resource& resource);
 // Checks that a member has the acknowledged version of each object. Also checks the values of the
-// first 100,000 objects.
+// first 100,000 objects, or of the first gigabyte.
 Result<void> check_objects(const Setting& setting, const ClientPort& port, Resource& resource);
 
 }  // namespace quorate::bench

@@ -64,7 +64,8 @@ Recorder::Step Recorder::on_planned(Instant planned) {
   return step;
 }
 
-void Recorder::on_write_ended(Step step, Instant planned, Instant now, WriteOutcome outcome) {
+void Recorder::on_write_ended(Step step, Instant planned, Instant now, WriteOutcome outcome,
+                              std::size_t value_bytes) {
   const MutexLock lock{mutex_};
   StepCounts& counts = steps_.at(step);
   --counts.pending;
@@ -77,6 +78,7 @@ void Recorder::on_write_ended(Step step, Instant planned, Instant now, WriteOutc
       break;
     case WriteOutcome::kAcknowledged:
       ++counts.writes;
+      counts.value_bytes += value_bytes;
       ++timeline_.at(now - start_).writes;
       break;
   }

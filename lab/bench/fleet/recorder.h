@@ -34,9 +34,10 @@ enum class WriteOutcome : std::uint8_t { kAcknowledged, kRefused, kTimedOut };
 
 // The writes that were planned during a step, and the probes that began during it.
 struct StepCounts {
-  Percentiles latencies;      // of all writes that were not refused
-  std::uint64_t pending = 0;  // writes and probes that have not ended
-  std::uint64_t writes = 0;   // acknowledged writes
+  Percentiles latencies;          // of all writes that were not refused
+  std::uint64_t pending = 0;      // writes and probes that have not ended
+  std::uint64_t writes = 0;       // acknowledged writes
+  std::uint64_t value_bytes = 0;  // of these writes
   std::uint64_t refused = 0;
   std::uint64_t timed_out = 0;
   std::uint64_t retries = 0;
@@ -45,6 +46,12 @@ struct StepCounts {
   std::uint64_t failed_health = 0;
   std::uint64_t failed_renewals = 0;
   Duration slowest_probe{0};
+};
+
+// The reads of the step `reads`.
+struct ReadCounts {
+  Percentiles latencies;
+  std::uint64_t value_bytes = 0;
 };
 
 struct Timeline {
@@ -74,7 +81,8 @@ class Recorder {
   Step begin_step(Instant now);
   // Notes a write or a probe, and returns the step to which it belongs.
   Step on_planned(Instant planned);
-  void on_write_ended(Step step, Instant planned, Instant now, WriteOutcome outcome);
+  void on_write_ended(Step step, Instant planned, Instant now, WriteOutcome outcome,
+                      std::size_t value_bytes = 0);
   void on_retry(Step step, const std::string& reason);
   void on_probe_ended(Step step, Duration latency, bool healthy, bool renewed);
   void on_usage(Instant now, double memory_bytes, double disk_bytes);

@@ -30,7 +30,23 @@ std::string remarks(const StepResult& step) {
   if (step.compactions > 0) {
     text += fmt::format("\n    compactions: {}", step.compactions);
   }
+  if (const LargeShares& large = step.step.large; large.percent(kPods) < 100) {
+    text +=
+        fmt::format("\n    values: {} % of 64 KiB, {} % of 1 MiB", large.of_64_kib, large.of_1_mib);
+  }
+  if (step.step.evictions_per_second + step.delayed_reads + step.delayed_syncs > 0) {
+    text += fmt::format("\n    disk: {} evictions of files, {} delayed reads, {} delayed syncs",
+                        step.evictions, step.delayed_reads, step.delayed_syncs);
+  }
   return text;
+}
+
+// Returns whether `other` is an undisturbed step with the load of `step`. In a steady step, cold
+// files count as the disturbance.
+bool is_baseline(const FleetStep& other, const FleetStep& step) {
+  const std::uint32_t evictions = step.kind == StepKind::kSteady ? 0 : step.evictions_per_second;
+  return other.kind == StepKind::kSteady && other.rate == step.rate && other.large == step.large &&
+         other.compact_every == Duration{0} && other.evictions_per_second == evictions;
 }
 
 }  // namespace
@@ -59,8 +75,7 @@ Finding describe_last_step(const ServerResult& result) {
   const double max = counts.latencies.milliseconds(1);
   double p99_ratio = NAN;
   for (const StepResult& other : result.steps) {
-    if (other.step.kind == StepKind::kSteady && other.step.rate == last.step.rate &&
-        other.step.compact_every == Duration{0}) {
+    if (is_baseline(other.step, last.step)) {
       p99_ratio = p99 / other.counts.latencies.milliseconds(0.99);
     }
   }
@@ -78,12 +93,17 @@ Finding describe_last_step(const ServerResult& result) {
       .add("p99_over_steady", p99_ratio)
       .add("cpu_s", last.cpu_us / 1e6)
       .add("cpu_us_per_write", last.cpu_us / last.writes)
+      .add("value_bytes_per_write",
+           static_cast<double>(counts.value_bytes) / static_cast<double>(counts.writes))
       .add("client_cpu_us_per_write", last.client_cpu_us / last.writes)
       .add("peak_resident_mib", in_mib(last.peak_memory_bytes))
       .add("anonymous_mib", in_mib(last.anonymous_bytes))
       .add("disk_mib", in_mib(last.disk_bytes))
       .add("elections", last.elections)
       .add("compactions", last.compactions)
+      .add("evictions", last.evictions)
+      .add("delayed_reads", last.delayed_reads)
+      .add("delayed_syncs", last.delayed_syncs)
       .add("writes", counts.writes)
       .add("refused", counts.refused)
       .add("timed_out", counts.timed_out)
@@ -97,14 +117,15 @@ Finding describe_last_step(const ServerResult& result) {
                   cell(p50), cell(p99), cell(max), cell(p99_ratio), cell(last.cpu_us / 1e6),
                   cell(last.cpu_us / last.writes), cell(in_mib(last.peak_memory_bytes)),
                   cell(in_mib(last.disk_bytes)), last.elections);
-  if (const auto reads = static_cast<double>(last.reads.count()); reads > 0) {
+  if (const auto reads = static_cast<double>(last.reads.latencies.count()); reads > 0) {
     json.add("read_rate", reads / last.took_s)
-        .add("read_p50_ms", last.reads.milliseconds(0.5))
-        .add("read_p99_ms", last.reads.milliseconds(0.99))
+        .add("read_p50_ms", last.reads.latencies.milliseconds(0.5))
+        .add("read_p99_ms", last.reads.latencies.milliseconds(0.99))
+        .add("value_bytes_per_read", static_cast<double>(last.reads.value_bytes) / reads)
         .add("cpu_us_per_read", last.cpu_us / reads);
     row += fmt::format("\n    reads: {} per second, p50 {} ms, p99 {} ms, {} us/read",
-                       cell(reads / last.took_s), cell(last.reads.milliseconds(0.5)),
-                       cell(last.reads.milliseconds(0.99)), cell(last.cpu_us / reads));
+                       cell(reads / last.took_s), cell(last.reads.latencies.milliseconds(0.5)),
+                       cell(last.reads.latencies.milliseconds(0.99)), cell(last.cpu_us / reads));
   }
   return {json, row + remarks(last)};
 }

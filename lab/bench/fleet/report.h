@@ -19,7 +19,7 @@ struct StepResult {
   double seconds = 0;  // the measured time
   double took_s = 0;   // the part of it that the disturbance needed
   StepCounts counts;
-  Percentiles reads;  // the latencies of the step `reads`
+  ReadCounts reads;
   // These figures belong to the measured time, whenever their writes were planned.
   double writes = 0;
   double events = 0;
@@ -30,6 +30,9 @@ struct StepResult {
   double disk_bytes = 0;
   std::uint64_t elections = 0;
   std::uint64_t compactions = 0;
+  std::uint64_t evictions = 0;  // of files from the page cache
+  std::uint64_t delayed_reads = 0;
+  std::uint64_t delayed_syncs = 0;
   std::string error;  // why the disturbance failed
 };
 

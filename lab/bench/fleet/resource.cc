@@ -15,7 +15,10 @@ namespace {
 
 // A value is a text of repeated words that all objects share, with unique pieces at regular
 // distances. With these numbers, values compress about as well as real pods and Lease objects.
-constexpr std::size_t kWords = 100;
+// In large values, the words do not repeat, because such objects usually hold compressed data.
+constexpr std::size_t count_words(std::size_t value_bytes) {
+  return value_bytes < (std::size_t{64} << 10U) ? 100 : SIZE_MAX;
+}
 constexpr std::size_t kWordBytes = 12;
 constexpr std::size_t kPieceBytes = 16;
 constexpr std::size_t piece_distance(std::size_t value_bytes) {
@@ -40,7 +43,7 @@ Resource::Resource(const std::string& name, std::uint32_t count, std::size_t val
       watches_(watches, Watch{0, std::vector<std::uint32_t>(count, 1)}) {
   Random random{value_bytes};
   for (std::size_t at = 0; at + kWordBytes <= value_bytes; at += kWordBytes) {
-    Random word{random.below(kWords)};
+    Random word{random.below(count_words(value_bytes))};
     write_random_text(word, &common_text_[at], kWordBytes);
   }
 }

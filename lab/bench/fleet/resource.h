@@ -6,11 +6,13 @@
 // enough to check a run of any length.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <string>
 #include <vector>
 
 #include "base/result.h"
+#include "lab/bench/fleet/schedule.h"
 #include "server/proto/mvcc.pb.h"
 
 namespace quorate::bench {
@@ -23,6 +25,7 @@ class Resource {
   // ---- Keys and values. Any thread may call these functions.
 
   [[nodiscard]] std::uint32_t count() const { return static_cast<std::uint32_t>(objects_.size()); }
+  [[nodiscard]] std::size_t value_bytes() const { return common_text_.size(); }
   // Returns the key of an object. Keys have the order of their numbers.
   [[nodiscard]] std::string key(std::uint32_t object) const;
   [[nodiscard]] std::string range_end() const { return key(count()); }
@@ -77,5 +80,8 @@ class Resource {
   std::vector<Watch> watches_;
   std::int64_t newest_update_ = 0;  // a revision
 };
+
+// The objects of a run, by their ResourceKind. A kind that no step uses has no objects.
+using Resources = std::array<Resource, kResourceKinds>;
 
 }  // namespace quorate::bench

@@ -51,6 +51,12 @@ bool apply_setting(std::string_view name, std::uint32_t number, FleetStep& step)
     step.length = std::chrono::seconds{number};
   } else if (name == "compact-every") {
     step.compact_every = std::chrono::seconds{number};
+  } else if (name == "cold") {
+    step.evictions_per_second = number;
+  } else if (name == "64kb") {
+    step.large.of_64_kib = number;
+  } else if (name == "1mb") {
+    step.large.of_1_mib = number;
   } else {
     return false;
   }
@@ -58,6 +64,26 @@ bool apply_setting(std::string_view name, std::uint32_t number, FleetStep& step)
 }
 
 }  // namespace
+
+std::uint32_t LargeShares::percent(ResourceKind kind) const {
+  switch (kind) {
+    case k64KibObjects:
+      return of_64_kib;
+    case k1MibObjects:
+      return of_1_mib;
+    default:
+      return 100 - of_64_kib - of_1_mib;
+  }
+}
+
+ResourceKind LargeShares::choose(std::uint64_t request, ResourceKind small) const {
+  // Any 100 consecutive requests have all positions. The factor spreads the large requests evenly.
+  const std::uint64_t position = request * 61 % 100;
+  if (position < of_64_kib) {
+    return k64KibObjects;
+  }
+  return position < of_64_kib + of_1_mib ? k1MibObjects : small;
+}
 
 std::string describe_fleet_steps() {
   std::string text;
@@ -75,7 +101,11 @@ std::string describe_fleet_steps() {
          "  seconds=N        length of steady, saturate, overload, reads, connections and "
          "watches; default: 10\n"
          "  compact-every=N  seconds between compactions in steady, saturate and overload; "
-         "default: never\n";
+         "default: never\n"
+         "  cold=N           evict the store from the page cache N times per second; not for etcd; "
+         "default: 0\n"
+         "  64kb=N, 1mb=N    percentage of the writes and of `reads` with values of this size; "
+         "default: 0\n";
 }
 
 Result<std::vector<FleetStep>> parse_steps(const std::string& text, std::uint32_t rate) {
@@ -101,6 +131,11 @@ Result<std::vector<FleetStep>> parse_steps(const std::string& text, std::uint32_
     };
     if (!syntax->needs.empty() && std::ranges::none_of(steps, is_needed)) {
       return invalid(fmt::format("--steps: put `{}` before `{}`", syntax->needs, name));
+    }
+    if (std::uint64_t{step.large.of_64_kib} + step.large.of_1_mib > 100) {
+      return invalid(
+          fmt::format("--steps: 64kb={} and 1mb={} exceed 100 percent; lower one before `{}`",
+                      step.large.of_64_kib, step.large.of_1_mib, name));
     }
     step.kind = syntax->kind;
     step.number = number.value_or(syntax->default_number);

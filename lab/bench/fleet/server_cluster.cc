@@ -269,7 +269,8 @@ std::vector<std::string> ServerCluster::words(std::size_t which) const {
   for (std::size_t i = 0; i < std::max(size(), which + 1); ++i) {
     all += (i == 0 ? "" : ",") + member_name(i) + "=" + peer_url(i);
   }
-  std::vector<std::string> words{options_.program};
+  std::vector<std::string> words = options_.launcher;
+  words.push_back(options_.program);
   if (kind() == ServerKind::kQuorate) {
     words.emplace_back("serve");
   }

@@ -63,7 +63,8 @@ struct ClusterOptions {
   ServerKind kind = ServerKind::kQuorate;
   std::string program{};  // empty: `etcd` in PATH, or `quorate` beside this program
   std::size_t size = 3;
-  std::vector<std::string> flags{};  // additional flags of all members
+  std::vector<std::string> flags{};     // additional flags of all members
+  std::vector<std::string> launcher{};  // the words before the program, such as `env NAME=VALUE`
 };
 
 // The const functions may be called on any thread.
@@ -82,6 +83,8 @@ class ServerCluster {
     return ports_[which].metrics;
   }
   [[nodiscard]] std::string peer_url(std::size_t which) const { return url(ports_[which].peer); }
+  // Returns the directory that contains those of all members.
+  [[nodiscard]] std::string directory() const { return directory_->path(); }
   // Returns the data directory of a member.
   [[nodiscard]] std::string directory(std::size_t which) const;
 
