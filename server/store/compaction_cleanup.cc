@@ -20,17 +20,17 @@ void remove_obsolete(Keyspace& keys, const Summary& change, EngineBatch& batch) 
   if (key == nullptr) {
     return;
   }
-  key->remove_before(revision,
-                     [&](const ChangeInfo& info) { batch.remove(change_key(info.revision())); });
+  keys.index().remove_before(
+      *key, revision, [&](const ChangeInfo& info) { batch.remove(change_key(info.revision())); });
   if (change.info.is_tombstone() && revision.main < keys.cleanable()) {
     if (key->newest().revision() == revision) {
       batch.remove(change_key(revision));
       keys.index().remove(*key);
     } else {
       // A later put created the key again, so only the deletion is removed.
-      key->remove_before({revision.main, revision.sub + 1}, [&](const ChangeInfo& info) {
-        batch.remove(change_key(info.revision()));
-      });
+      keys.index().remove_before(
+          *key, {revision.main, revision.sub + 1},
+          [&](const ChangeInfo& info) { batch.remove(change_key(info.revision())); });
     }
   }
 }

@@ -231,6 +231,13 @@ class DifferentialTest final : public ApplyListener {
     slow_read_ = {};  // an open reader would stop the cleaner
     EXPECT_EQ(changes_after_cleaning(replay), changes_after_cleaning(*store_));
     EXPECT_EQ(replay.keys().index().size(), store_->keys().index().size());
+    std::size_t memory = 0;
+    constexpr std::string_view kZero{"\0", 1};
+    store_->keys().index().scan({kZero, kZero}, [&](const IndexedKey& key) {
+      memory += key.memory();
+      return true;
+    });
+    EXPECT_EQ(store_->keys().index().memory(), memory);
   }
 
   void applied(AppliedBatch& applied) override {

@@ -32,6 +32,14 @@ const ChangeInfo* IndexedKey::newest_before(Revision next) const {
   return after == first ? nullptr : &*std::prev(after);
 }
 
+std::size_t IndexedKey::memory() const {
+  // The slots in the tree and the hash table, and the allocator's rounding.
+  constexpr std::size_t kOverhead = 36;
+  const std::size_t history =
+      older_ ? sizeof(*older_) + older_->capacity() * sizeof(ChangeInfo) : 0;
+  return kOverhead + sizeof(IndexedKey) + key_size_ + history;
+}
+
 void IndexedKey::add(const ChangeInfo& info) {
   QUORATE_ASSERT(newest_.revision() < info.revision());
   if (older_ == nullptr) {
@@ -79,16 +87,27 @@ KeyIndex::Owned KeyIndex::make(std::string_view key, const ChangeInfo& first) {
 
 IndexedKey& KeyIndex::add(IndexedKey* known, std::string_view key, const ChangeInfo& info) {
   if (known != nullptr) {
+    memory_ -= known->memory();
     known->add(info);
+    memory_ += known->memory();
     return *known;
   }
   const auto [at, is_new] = keys_.insert(make(key, info));
   QUORATE_ASSERT(is_new);
   by_name_.add(**at);
+  memory_ += (*at)->memory();
   return **at;
 }
 
+void KeyIndex::remove_before(IndexedKey& key, Revision revision,
+                             absl::FunctionRef<void(const ChangeInfo&)> removed) {
+  memory_ -= key.memory();
+  key.remove_before(revision, removed);
+  memory_ += key.memory();
+}
+
 void KeyIndex::remove(const IndexedKey& key) {
+  memory_ -= key.memory();
   by_name_.remove(key);
   const auto at = keys_.find(key.key());
   QUORATE_ASSERT(at != keys_.end());

@@ -71,15 +71,15 @@ class IndexedKey {
   // Returns the lease to which the key is attached, or 0.
   [[nodiscard]] std::int64_t lease() const { return lease_; }
   void attach(std::int64_t lease) { lease_ = lease; }
-
-  // Removes the changes before `revision` and passes each to `removed`, oldest first.
-  void remove_before(Revision revision, absl::FunctionRef<void(const ChangeInfo&)> removed);
+  // Returns an estimate of the memory that the index needs for this key and its changes.
+  [[nodiscard]] std::size_t memory() const;
 
  private:
   friend class KeyIndex;
   friend class KeyIndexBuilder;
   explicit IndexedKey(std::string_view key, const ChangeInfo& first);
   void add(const ChangeInfo& info);
+  void remove_before(Revision revision, absl::FunctionRef<void(const ChangeInfo&)> removed);
   [[nodiscard]] const ChangeInfo* newest_before(Revision next) const;
 
   ChangeInfo newest_;
@@ -157,6 +157,9 @@ class KeyIndex {
   // Adds a change to the key `known`, or to a new key if `known` is null. Returns the key.
   // Requires: the change is newer than all others of the key.
   IndexedKey& add(IndexedKey* known, std::string_view key, const ChangeInfo& info);
+  // Removes the key's changes before `revision` and passes each to `removed`, oldest first.
+  void remove_before(IndexedKey& key, Revision revision,
+                     absl::FunctionRef<void(const ChangeInfo&)> removed);
   // Removes and destroys the key.
   void remove(const IndexedKey& key);
   // Visits the keys of the range in order, including deleted ones, until `visit` returns false.
@@ -164,6 +167,8 @@ class KeyIndex {
   void scan(KeyRange range, absl::FunctionRef<bool(IndexedKey&)> visit) const;
 
   [[nodiscard]] std::size_t size() const { return keys_.size(); }
+  // Returns the sum of IndexedKey::memory() for all keys.
+  [[nodiscard]] std::size_t memory() const { return memory_; }
 
   // Locks the index. A waiting thread holds `next_in_line_`, so the current owner cannot take the
   // lock again before that thread has had its turn.
@@ -190,6 +195,7 @@ class KeyIndex {
 
   Keys keys_;
   KeyHashTable by_name_;
+  std::size_t memory_ = 0;
   mutable Mutex next_in_line_;
   mutable Mutex mutex_;
 };

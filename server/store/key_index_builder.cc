@@ -35,18 +35,19 @@ KeyIndexBuilder::~KeyIndexBuilder() {
   for (const Item& item : items_) {
     if (const KeyIndex::Owned unused{item.key}) {
       index_.by_name_.remove(*unused);
+      index_.memory_ -= unused->memory();
     }
   }
 }
 
 IndexedKey& KeyIndexBuilder::add(IndexedKey* known, std::string_view key, const ChangeInfo& info) {
   if (known != nullptr) {
-    known->add(info);
-    return *known;
+    return index_.add(known, key, info);
   }
   Item& item = items_.emplace_back();
   item.key = KeyIndex::make(key, info).release();
   index_.by_name_.add(*item.key);
+  index_.memory_ += item.key->memory();
   return *item.key;
 }
 
@@ -98,6 +99,7 @@ void KeyIndexBuilder::finish(absl::FunctionRef<bool(IndexedKey& key)> keep) {
       index_.keys_.emplace_hint(index_.keys_.end(), std::move(key));
     } else {
       index_.by_name_.remove(*key);
+      index_.memory_ -= key->memory();
     }
   }
   items_.clear();

@@ -142,7 +142,7 @@ void Keyspace::load_change(KeyIndexBuilder& builder, const Summary& summary) {
   IndexedKey& key = builder.add(known, summary.key, info);
   key.attach(summary.lease);
   if (is_examined || was_removed) {
-    key.remove_before(info.revision(), [this](const ChangeInfo&) { pages_.add_stale(1); });
+    index_->remove_before(key, info.revision(), [this](const ChangeInfo&) { pages_.add_stale(1); });
   }
   revision_ = info.main;
 }

@@ -34,6 +34,7 @@ class QuotaUsage {
  public:
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
   [[nodiscard]] std::uint64_t freed_bytes() const { return subtracted_; }
+  [[nodiscard]] std::size_t memory() const { return obsolete_.size() * sizeof(Obsolete); }
 
   // Counts a put of `cost` bytes at revision `main`. `replaced` is the size in bytes of the change
   // that it replaced, or 0 if the key did not exist.
@@ -106,6 +107,8 @@ class Keyspace {
   [[nodiscard]] std::uint64_t bytes() const { return usage_.bytes(); }
   // Returns the logical bytes that compactions have freed since load(). It is not replicated.
   [[nodiscard]] std::uint64_t freed_bytes() const { return usage_.freed_bytes(); }
+  // Returns an estimate of the memory for the keys and their history.
+  [[nodiscard]] std::size_t memory() const { return index_->memory() + usage_.memory(); }
   [[nodiscard]] const KeyIndex& index() const { return *index_; }
   // Returns a pin, with which another thread can read the revisions that are readable now.
   [[nodiscard]] std::shared_ptr<const IndexPin> pin() const { return pins_.back(); }
