@@ -177,6 +177,17 @@ groups:
           summary: "A disk of {{ $labels.instance }} has little room."
           runbook: docs/server/monitoring.md#quoratediskspacelow
 
+      - alert: QuorateMemoryLow
+        expr: |
+          quorate_index_memory_bytes{job=~"quorate.*"}
+          / quorate_index_memory_limit_bytes{job=~"quorate.*"} > 0.8
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The index of {{ $labels.instance }} is outgrowing its memory budget."
+          runbook: docs/server/monitoring.md#quoratememorylow
+
       - alert: QuorateNoSpace
         expr: max by (job) (quorate_alarm_active{job=~"quorate.*", alarm="NOSPACE"}) == 1
         labels:

@@ -7,6 +7,9 @@
 // A number belongs here if the server takes another path when it is reached. The simulator draws
 // small values (lab/sim/server/draw_limits.cc), so that its few keys reach these paths.
 //
+// The member's memory budget replaces the defaults of the large sizes
+// (server/config/memory_shares.h).
+//
 // All these limits are local, and members may differ in them. A limit that changes the effect of a
 // command must be a constant instead, or be replicated.
 #pragma once
@@ -28,6 +31,8 @@ struct LongReadLimits {
   std::size_t small_response = std::size_t{4} << 20U;
   // The memory of all larger responses. A single response may exceed it.
   std::size_t memory = std::size_t{512} << 20U;
+  // The same, including the responses that no longer delay others. A further one is refused.
+  std::size_t max_memory = SIZE_MAX;
   std::size_t waiting_reads = 32;  // further reads are refused
   // After this time, a response no longer delays others. If its memory is needed, the client port
   // closes the connection of its slow client.
@@ -155,6 +160,8 @@ struct ServiceSettings {
 
   // ---- Maintenance and monitoring
   std::optional<std::uint64_t> quota_bytes = {};  // 0: no limit; nullopt: follows the disk
+  std::uint64_t memory_budget = 0;                // 0: not chosen yet
+  std::uint64_t index_share = UINT64_MAX;         // the part of the budget that the index may use
   Retention auto_compaction = {};
   Duration corrupt_check_time{0};  // the interval of the CorruptionChecker; 0 disables it
   bool extensive_metrics = false;  // whether /metrics contains the durations of all methods

@@ -15,9 +15,11 @@
 #include <cstdlib>
 #include <cstring>
 #include <ctime>
+#include <fstream>
 #include <functional>
 #include <memory>
 #include <optional>
+#include <sstream>
 #include <string>
 #include <vector>
 
@@ -27,6 +29,8 @@
 #include "env/posix/env.h"
 #include "server/cli/http_port.h"
 #include "server/cli/run_with_log.h"
+#include "server/config/memory_limit.h"
+#include "server/config/memory_shares.h"
 #include "server/config/serve_options.h"
 #include "server/config/server_config.h"
 #include "server/grpc/protobuf_log.h"
@@ -134,6 +138,33 @@ std::uint64_t allow_connections(Logger& log, const ServeOptions& options) {
   return std::min(left, wanted);
 }
 
+// Reads a file of /proc or /sys. env::read_all() cannot, because these files have no true size.
+std::string read_system_file(const std::string& path) {
+  std::ostringstream content;
+  content << std::ifstream{path}.rdbuf();
+  return content.str();
+}
+
+// Returns --memory-budget, or else the limit that Linux sets.
+std::uint64_t choose_memory_budget(Logger& log, const ServeOptions& options) {
+  const std::optional<MemoryLimit> limit = find_memory_limit(read_system_file);
+  MemoryLimit budget{options.memory_budget, "--memory-budget"};
+  if (budget.bytes == 0) {
+    constexpr std::uint64_t kAssumedMemory = std::uint64_t{4} << 30U;
+    budget = limit.value_or(MemoryLimit{kAssumedMemory, "assumed, because /proc is unreadable"});
+  } else if (limit && limit->bytes < budget.bytes) {
+    log.warn("--memory-budget exceeds the available memory, so Linux may kill this member",
+             {{"available-bytes", limit->bytes}, {"source", limit->source}});
+  }
+  if (budget.bytes < kMinMemoryBudget) {
+    log.warn("the memory budget is too small, and is raised; give this member more memory",
+             {{"bytes", budget.bytes}, {"minimum-bytes", kMinMemoryBudget}});
+    budget.bytes = kMinMemoryBudget;
+  }
+  log.info("the memory budget is set", {{"bytes", budget.bytes}, {"source", budget.source}});
+  return budget.bytes;
+}
+
 void warn_of_weak_protection(Logger& log, const ServeOptions& options, const ServerConfig& config) {
   for (const std::string& warning : key_file_warnings(options)) {
     log.warn("a private key is not protected", {{"reason", warning}});
@@ -229,6 +260,8 @@ class ServerProcess final : private MemberHost {
     rocks.disk_is_full = settings.on_disk_full;
     rocks.on_damage = settings.on_damage;
     rocks.max_open_files = store_files();
+    rocks.write_buffer_bytes = options_.write_buffer_bytes;
+    rocks.block_cache_bytes = options_.block_cache_bytes;
     return std::make_unique<kv::Store>(
         std::make_unique<kv::RocksEngine>(settings.directory, rocks, settings.ending),
         settings.listener, kv::kCommandVersion, settings.limits);
@@ -306,6 +339,7 @@ std::optional<int> run_member(env::Env& env, const ServeOptions& options, Server
 int serve(ServeOptions options, ServerLog& log) {
   const sigset_t signals = block_signals();
   options.max_connections = allow_connections(log, options);
+  apply_memory_budget(choose_memory_budget(log, options), options);
   for (const std::string& warning : options.warnings) {
     log.warn("a flag needs attention", {{"reason", warning}});
   }

@@ -15,9 +15,8 @@ namespace {
 
 // The maximum size of a request: half of the largest frame between members (Options::max_frame).
 constexpr std::uint64_t kMaxRequestBytes = std::uint64_t{32} << 20U;
-// The lowest accepted --max-waiting-bytes. A watch counts as slow when 1 MiB waits for its client,
-// and one more message must still fit.
-constexpr std::uint64_t kMinWaitingBytes = std::uint64_t{2} << 20U;
+// The lowest accepted limit for responses. The largest value of the default settings must fit.
+constexpr std::uint64_t kMinResponseBytes = std::uint64_t{2} << 20U;
 // How often the leader writes the remaining TTL of leases to the log. The same as in etcd.
 constexpr Duration kLeaseCheckpointInterval = std::chrono::minutes{5};
 constexpr std::uint64_t kMaxUint32 = std::numeric_limits<std::uint32_t>::max();
@@ -179,6 +178,24 @@ Result<void> request_bytes(ServeOptions& options, const std::string& value) {
         kMaxRequestBytes));
   }
   return reader::number<&ServeOptions::max_request_bytes>.read(options, value);
+}
+// Parses a number of bytes, or of MiB or GiB as Kubernetes and systemd write them.
+Result<void> memory_size(ServeOptions& options, const std::string& value) {
+  constexpr std::pair<std::string_view, unsigned> kShifts[] = {
+      {"", 0}, {"M", 20}, {"Mi", 20}, {"MiB", 20}, {"G", 30}, {"Gi", 30}, {"GiB", 30}};
+  constexpr std::uint64_t kSmallest = std::uint64_t{1} << 20U;  // a smaller number lacks its unit
+  constexpr std::uint64_t kLargest = std::uint64_t{1} << 60U;
+  for (const auto& [unit, shift] : kShifts) {
+    if (!value.ends_with(unit)) {
+      continue;
+    }
+    const auto number = read_number(value.substr(0, value.size() - unit.size()));
+    if (number && *number <= kLargest >> shift && *number << shift >= kSmallest) {
+      options.memory_budget = *number << shift;
+      return {};
+    }
+  }
+  return invalid(fmt::format("'{}' is not a size such as 512MiB or 4GiB", value));
 }
 
 using reader::nested;
@@ -413,15 +430,16 @@ const ServeFlag kFlags[] = {
      tls_limit<&T::highest_version, TLS1_3_VERSION>},
 
     // ---- Limits
+    {"memory-budget", kSupported, kValue,
+     "memory of this member, such as 512MiB or 4GiB; default: the limit of its container, or the "
+     "machine's memory",
+     memory_size},
     {"max-request-bytes", kSupported, kValue, "maximum size of a request",
      FlagValue{request_bytes, reader::show<&O::max_request_bytes>}},
     {"max-txn-ops", kSupported, kValue, "maximum number of operations in a transaction",
      reader::number<&O::max_txn_ops>},
     {"max-connections", kSupported, kValue, "maximum number of connections of all clients",
      reader::number<&O::max_connections>},
-    {"max-connection-memory", kSupported, kValue,
-     "maximum number of bytes for the requests and responses of all clients",
-     reader::number<&O::max_connection_memory, kMinWaitingBytes>},
     {"max-handshakes", kSupported, kValue,
      "maximum number of TLS handshakes of one IP address per second",
      reader::number<&O::handshakes_a_second, 1, 1'000'000>},
@@ -434,17 +452,17 @@ const ServeFlag kFlags[] = {
     {"max-stream-resets", kSupported, kValue,
      "maximum number of calls that a connection cancels per second",
      reader::number<&O::resets_a_second>},
-    {"max-watches", kSupported, kValue, "maximum number of watches of this member",
-     reader::number<nested<&O::watches, &WatchLimits::max_watches>>},
-    {"max-waiting-bytes", kSupported, kValue, "maximum number of unread bytes of one call",
-     reader::number<&O::max_stream_bytes, kMinWaitingBytes>},
-    {"max-client-waiting-bytes", kSupported, kValue,
-     "maximum number of unread bytes of one connection", reader::number<&O::max_client_bytes>},
-    {"max-response-bytes", kSupported, kValue, "maximum size of a response",
-     reader::number<&O::max_answer_bytes, kMinWaitingBytes, rpc::kMaxMessage>},
+    {"max-watches", kSupported, kValue,
+     "maximum number of watches of this member; default: 128 for each MiB of --memory-budget, at "
+     "most 1000000",
+     reader::number<nested<&O::watches, &WatchLimits::max_watches>>.read},
+    {"max-response-bytes", kSupported, kValue,
+     "maximum size of a response; default: half of --memory-budget, at most 2 GiB",
+     reader::number<&O::max_answer_bytes, kMinResponseBytes, rpc::kMaxMessage>.read},
     {"max-json-response-bytes", kSupported, kValue,
-     "maximum size of a response that is converted to JSON",
-     reader::number<&O::max_json_answer_bytes, kMinWaitingBytes, rpc::kMaxMessage>},
+     "maximum size of a response that is converted to JSON; default: 1/16 of --memory-budget, at "
+     "most 64 MiB",
+     reader::number<&O::max_json_answer_bytes, kMinResponseBytes, rpc::kMaxMessage>.read},
     {"header-timeout", kSupported, kDuration, "time to receive the headers of a request",
      reader::duration<&O::header_deadline>},
     {"idle-timeout", kSupported, kDuration,

@@ -190,11 +190,6 @@ Result<void> check(const ServeOptions& options) {
     return invalid(
         "--election-timeout must be at most 50000: the cluster has no leader for this time");
   }
-  if (options.max_client_bytes < options.max_stream_bytes) {
-    return invalid(
-        fmt::format("--max-client-waiting-bytes must be at least --max-waiting-bytes, which is {}",
-                    options.max_stream_bytes));
-  }
   return {};
 }
 

@@ -67,6 +67,11 @@ struct ServeOptions : http::HttpOptions, ServiceSettings {
   bool compact_hash_check = false;
   Duration compact_hash_check_time = std::chrono::minutes{5};
 
+  // These sizes follow from `memory_budget`, and have no flags.
+  std::size_t write_buffer_bytes = std::size_t{32} << 20U;  // each of the store's three
+  std::size_t block_cache_bytes = std::size_t{32} << 20U;
+  std::size_t log_cache_bytes = std::size_t{32} << 20U;
+
   LogSettings log;
   std::string trace_file;  // a file for the trace of the core; empty: none
   bool core_dumps = false;

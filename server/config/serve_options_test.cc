@@ -151,16 +151,14 @@ TEST(ServeFlags, ZeroHasTheSameMeaningAsInEtcd) {
 TEST(ServeFlags, TheErrorForAnInvalidLimitNamesItsFlag) {
   for (const char* flag :
        {"max-request-bytes", "max-txn-ops", "max-connections", "max-concurrent-streams",
-        "max-stream-resets", "max-watches", "max-waiting-bytes", "max-client-waiting-bytes",
-        "max-response-bytes", "max-json-response-bytes", "header-timeout", "idle-timeout"}) {
+        "max-stream-resets", "max-watches", "memory-budget", "max-response-bytes",
+        "max-json-response-bytes", "header-timeout", "idle-timeout"}) {
     const std::string name = "--" + std::string{flag};
     EXPECT_TRUE(parse({}).has_value()) << "the defaults are possible";
     EXPECT_THAT(parse({name, "0"}).error().message, HasSubstr(name));
     EXPECT_THAT(parse({name, "x"}).error().message, HasSubstr("'x'"));
   }
   EXPECT_THAT(parse({"--max-request-bytes=99999999"}).error().message, HasSubstr("33554432"));
-  EXPECT_THAT(parse({"--max-client-waiting-bytes=4000000"}).error().message,
-              HasSubstr("at least --max-waiting-bytes"));
   const auto options = parse({"--header-timeout=2s", "--max-stream-resets=7"});
   EXPECT_EQ(options.value().header_deadline, std::chrono::seconds{2});
   EXPECT_EQ(options.value().resets_a_second, 7U);

@@ -638,6 +638,7 @@ RuntimeOptions runtime_options_of(const ServeOptions& options, const ServerConfi
   // reads and the server's own commands, and because the leader gets the writes of all members.
   runtime.limits.max_command_bytes = 3 * options.max_write_bytes;
   runtime.core.max_uncommitted_bytes = 4 * options.max_write_bytes;
+  runtime.limits.budgets.cache_bytes = options.log_cache_bytes;
   // The store cannot be opened on a full disk. So if the disk is almost full, the log deletes its
   // unused segments first.
   const auto free = files.free_bytes(env::parent_of(config.node_directory));

@@ -21,7 +21,7 @@ Status answer_too_large(std::size_t limit) {
   return {
       Code::kResourceExhausted,
       fmt::format("the response is larger than the limit of {} bytes; request less data at a "
-                  "time, or raise --max-response-bytes (for JSON also "
+                  "time, or raise --memory-budget or --max-response-bytes (for JSON also "
                   "--max-json-response-bytes). If the request contains writes, they were executed",
                   limit)};
 }

@@ -66,7 +66,8 @@ SpaceMonitor::StoredSpace SpaceMonitor::read_space(const kv::Store& store) {
           settings.quota(),
           settings.is_active(kv::AlarmKind::kNoSpace),
           std::move(alarms),
-          store.keys().is_clean()};
+          store.keys().is_clean(),
+          store.index_memory()};
 }
 
 void SpaceMonitor::check(const DiskSpace& disk, const Status& raft_status) {
@@ -96,6 +97,7 @@ void SpaceMonitor::check(const DiskSpace& disk, const Status& raft_status) {
             is_rewrite_due_ = schedule_.begin_if_due(loop_.now(), stored->sizes, disk);
           }
           update_own_limit(disk, stored->sizes.used);
+          check_memory(stored->index_memory);
           reclaim(disk, *stored);
           if (backend_.leader() == backend_.self() && !configuration_.voters.empty() &&
               pending_proposals_ == 0) {
@@ -126,6 +128,17 @@ void SpaceMonitor::update_own_limit(const DiskSpace& disk, std::uint64_t used) {
   if (std::exchange(is_low_, is_low) != is_low) {
     backend_.stats().set_disk_low(is_low);
     settings_.on_low_space(is_low, disk);
+  }
+}
+
+// The warning begins at 80% of the share, and ends at 70%, so that it is not repeated every second.
+void SpaceMonitor::check_memory(std::uint64_t index_bytes) {
+  const bool is_low = index_bytes > settings_.index_share / 10 * (is_memory_low_ ? 7 : 8);
+  if (std::exchange(is_memory_low_, is_low) != is_low) {
+    backend_.stats().set_memory_low(is_low);
+    if (settings_.on_low_memory) {
+      settings_.on_low_memory(is_low, index_bytes);
+    }
   }
 }
 

@@ -8,6 +8,9 @@
 // The store never looks at a disk, so all members refuse the same puts. It checks each put, so a
 // fast client cannot exceed the quota between two measurements. A member with a lower limit does
 // not stop the others. It continues until its disk is really full, and then waits for room.
+//
+// The monitor also warns before the index outgrows its share of the memory budget. This refuses
+// nothing, because the members may have different budgets.
 #pragma once
 
 #include <cstdint>
@@ -35,6 +38,9 @@ class SpaceMonitor {
     std::optional<std::uint64_t> fixed_quota;  // nullopt: the limit follows the disk
     // Called when the disk becomes nearly full, and when it has enough room again.
     std::function<void(bool is_low, const DiskSpace&)> on_low_space = [](bool, const DiskSpace&) {};
+    std::uint64_t index_share = UINT64_MAX;
+    // Called when the index nears its share, and when it has shrunk again.
+    std::function<void(bool is_low, std::uint64_t index_bytes)> on_low_memory = nullptr;
   };
 
   // Requires: `loop`, `backend` and `defragmenter` outlive this object.
@@ -53,6 +59,7 @@ class SpaceMonitor {
     bool has_alarm = false;
     std::vector<kv::Alarm> automatic_alarms;  // the NOSPACE alarms that servers have raised
     bool is_clean = false;                    // all compacted changes are removed
+    std::uint64_t index_memory = 0;
   };
   struct ReportedLimit {
     Instant time;
@@ -66,6 +73,7 @@ class SpaceMonitor {
 
   static StoredSpace read_space(const kv::Store& store);
   void update_own_limit(const DiskSpace& disk, std::uint64_t used);
+  void check_memory(std::uint64_t index_bytes);
   void reclaim(const DiskSpace& disk, const StoredSpace& stored);
   void replace_snapshot();
   // ---- Only on the leader
@@ -88,6 +96,7 @@ class SpaceMonitor {
   Instant old_files_until_ = Instant::min();  // files from before a rewrite may exist until then
   bool was_rewriting_ = false;                // at the latest check
   bool is_low_ = false;
+  bool is_memory_low_ = false;
   bool is_reading_ = false;
   int pending_proposals_ = 0;
 };

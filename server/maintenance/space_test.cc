@@ -59,13 +59,32 @@ class SpaceTest : public ServiceTest {
   Defragmenter defragmenter{at_once, backend};
   SteppedEnv env;
   env::Executor loop{env, "loop"};
-  SpaceMonitor monitor{loop, backend, defragmenter, {}};
+  std::vector<bool> memory_warnings;
+  SpaceMonitor monitor{loop,
+                       backend,
+                       defragmenter,
+                       {.fixed_quota = {},
+                        .index_share = kMegabyte,
+                        .on_low_memory = [this](bool is_low, std::uint64_t /*index_bytes*/) {
+                          memory_warnings.push_back(is_low);
+                        }}};
 };
 
 TEST_F(SpaceTest, AWriterCannotExceedTheLimitBetweenTwoChecks) {
   check(5 * kMegabyte);
   EXPECT_TRUE(put("a", 3 * kMegabyte));
   EXPECT_FALSE(put("b", 3 * kMegabyte));
+}
+
+TEST_F(SpaceTest, AMemberWarnsOnceBeforeItsIndexOutgrowsItsShareAndRefusesNothing) {
+  put(std::string(kMegabyte / 4 * 3, 'a'), 1);
+  check(1000 * kMegabyte);
+  EXPECT_TRUE(memory_warnings.empty());
+  put(std::string(kMegabyte / 10, 'b'), 1);
+  check(1000 * kMegabyte);
+  EXPECT_EQ(memory_warnings, std::vector{true});
+  EXPECT_TRUE(backend.stats().values().memory_is_low);
+  EXPECT_TRUE(put(std::string(kMegabyte, 'c'), 1));
 }
 
 TEST_F(SpaceTest, SmallChangesOfTheFreeSpaceWriteNothing) {

@@ -256,6 +256,18 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
       log_.info("disk space is no longer low", {{"free-bytes", disk.free}});
     }
   };
+  parts.on_low_memory = [this](bool is_low, std::uint64_t index_bytes) {
+    if (is_low) {
+      log_.warn(
+          "memory is low for the index; compact the history, delete keys, or give this member more "
+          "memory",
+          {{"index-bytes", index_bytes},
+           {"share-bytes", options_.index_share},
+           {"memory-budget", options_.memory_budget}});
+    } else {
+      log_.info("memory is no longer low", {{"index-bytes", index_bytes}});
+    }
+  };
   parts.dropped_log_lines = [this] { return log_.dropped(); };
   parts.on_store_change = [this](const kv::Store& store) {
     is_store_opening_.store(false, std::memory_order_relaxed);

@@ -171,6 +171,8 @@ void add_member_problems(OverviewResponse& overview) {
       add_problem(overview, Problem::STORE_FAULTY, id);
     } else if (each.report().disk_low()) {
       add_problem(overview, Problem::DISK_LOW, id);
+    } else if (each.report().memory_low()) {
+      add_problem(overview, Problem::MEMORY_LOW, id);
     }
   }
   auto& problems = *overview.mutable_problems();
@@ -318,6 +320,7 @@ Console::Report Console::report(const Result<Status>& raft_status, std::uint32_t
   own.set_disk_full(backend.stats().disk_is_full());
   const ServerStats::Values values = backend.stats().values();
   own.set_disk_low(values.disk_is_low);
+  own.set_memory_low(values.memory_is_low);
   describe_repairs(own, values, context_.date());
   own.set_stopped(!raft_status || raft_status->at.stopped);
   if (raft_status) {

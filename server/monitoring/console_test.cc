@@ -122,6 +122,8 @@ TEST_F(ConsoleTest, TheOverviewListsTheMostUrgentProblemFirst) {
 
 TEST_F(ConsoleTest, TheOverviewShowsTheTroubleOfASingleMember) {
   using quoratepb::Problem;
+  backend.stats().set_memory_low(true);
+  EXPECT_THAT(problems(), testing::ElementsAre(Problem::MEMORY_LOW));
   backend.stats().set_disk_low(true);
   EXPECT_THAT(problems(), testing::ElementsAre(Problem::DISK_LOW));
   backend.stats().set_store_damaged();

@@ -49,6 +49,11 @@ void add_member(PrometheusWriter& text, const ServiceContext& context, const Sta
            label("server_id", hex_of_number(context.backend.self().value())));
   add_info(text, "etcd_server_version", "The etcd version that clients see.",
            label("server_version", context.settings.emulated_etcd_version));
+  text.gauge("quorate_memory_budget_bytes", "The memory budget of this member.",
+             context.settings.memory_budget);
+  text.gauge("quorate_index_memory_limit_bytes",
+             "The share of the memory budget that is left for the index.",
+             context.settings.index_share);
 }
 
 void add_peers(PrometheusWriter& text, NodeId self, const ServerStats::Values& values) {
@@ -192,6 +197,7 @@ struct StoreValues {
   kv::Tally tally;
   bool has_no_space_alarm = false;
   bool has_corrupt_alarm = false;
+  std::uint64_t index_memory = 0;
 };
 
 StoreValues store_values_of(const kv::Store& store) {
@@ -205,7 +211,8 @@ StoreValues store_values_of(const kv::Store& store) {
           keys.compacted(),
           keys.tally(),
           settings.is_active(kv::AlarmKind::kNoSpace),
-          settings.is_active(kv::AlarmKind::kCorrupt)};
+          settings.is_active(kv::AlarmKind::kCorrupt),
+          store.index_memory()};
 }
 
 // Adds each counter under both names that etcd uses for it.
@@ -236,6 +243,8 @@ void add_store(PrometheusWriter& text, const StoreValues& stored) {
              stored.bytes);
   text.gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Logical bytes in the store.",
              stored.bytes);
+  text.gauge("quorate_index_memory_bytes",
+             "Estimated memory of the index of keys, revisions and leases.", stored.index_memory);
   text.untyped("etcd_debugging_mvcc_keys_total", "Keys in the store.", stored.keys);
   text.gauge("etcd_debugging_mvcc_current_revision", "The revision of the newest change.",
              stored.revision);

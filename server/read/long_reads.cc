@@ -12,6 +12,7 @@ namespace {
 
 // How often the actor looks for large responses that their clients have received.
 constexpr Duration kSentCheckInterval = std::chrono::milliseconds{10};
+constexpr Duration kOverdueCheckInterval = std::chrono::seconds{1};
 
 }  // namespace
 
@@ -44,7 +45,11 @@ void LongReads::turn() {
     waiting_.pop_front();
     actor_->wake();
   }
-  actor_->alarm(sent_.empty() && stalled_.empty() ? kNever : env_.now() + kSentCheckInterval);
+  if (!sent_.empty() || !stalled_.empty()) {
+    actor_->alarm(env_.now() + kSentCheckInterval);
+  } else {
+    actor_->alarm(overdue_.empty() ? kNever : env_.now() + kOverdueCheckInterval);
+  }
 }
 
 // Does one step of one transaction. So costly comparisons hardly delay cheaper ones, or ranges.
@@ -159,10 +164,25 @@ bool LongReads::has_memory_for(std::size_t bytes) const {
   return sent_.empty() || bytes <= limits_.memory;
 }
 
+// Returns whether stalled clients hold so much memory that a further response does not fit.
+bool LongReads::exceeds_max_memory(std::size_t bytes) const {
+  for (const auto* responses : {&sent_, &overdue_}) {
+    for (const SentResponse& each : *responses) {
+      bytes += each.capacity;
+    }
+  }
+  return !overdue_.empty() && bytes > limits_.max_memory;
+}
+
 void LongReads::respond(const LongRead& read) {
   pb::ResponseHeader header;
   context_.fill(header, read.outcome.revision);
   const std::size_t capacity = max_encoded_size(read.outcome.response);
+  if (capacity > limits_.small_response && exceeds_max_memory(capacity)) {
+    // "Too many requests" would tell the client that its write was not executed.
+    read.reply.finish(status_of(read.repeat ? fault::kTooManyRequests : fault::kTimedOut));
+    return;
+  }
   BytesBuilder buffer{capacity};
   if (const auto encoded = encode_read(header, read.outcome, limits_.piece_bytes, buffer);
       !encoded) {
@@ -179,12 +199,21 @@ void LongReads::respond(const LongRead& read) {
 
 // Freeing a large buffer takes milliseconds, so this actor does it instead of the event loop.
 void LongReads::free_sent_responses() {
-  for (SentResponse& each : sent_) {
-    each.buffer.recycle();  // empties the buffer if the connection no longer refers to it
+  for (auto* responses : {&overdue_, &sent_}) {
+    for (SentResponse& each : std::exchange(*responses, {})) {
+      each.buffer.recycle();  // empties the buffer if the connection no longer refers to it
+      if (each.buffer.room() == each.capacity) {
+        freed_bytes_ += each.capacity;
+      } else {
+        (env_.now() < each.deadline ? sent_ : overdue_).push_back(std::move(each));
+      }
+    }
   }
-  std::erase_if(sent_, [now = env_.now()](const SentResponse& each) {
-    return each.buffer.room() == each.capacity || now >= each.deadline;
-  });
+  // The allocator keeps freed memory for a while, and the next response may not fit into it.
+  if (freed_bytes_ > limits_.max_memory / 4) {
+    env_.release_memory();
+    freed_bytes_ = 0;
+  }
 }
 
 }  // namespace quorate::server

@@ -64,6 +64,7 @@ class LongReads {
   void begin(LongRead read);
   [[nodiscard]] bool find_keys(const LongRead& read) const;
   [[nodiscard]] bool has_memory_for(std::size_t bytes) const;
+  [[nodiscard]] bool exceeds_max_memory(std::size_t bytes) const;
   void respond(const LongRead& read);
   void free_sent_responses();
 
@@ -77,6 +78,8 @@ class LongReads {
   std::vector<StalledRead> stalled_;
   Instant next_stall_check_ = Instant::min();
   std::vector<SentResponse> sent_;
+  std::vector<SentResponse> overdue_;  // these no longer delay other responses
+  std::size_t freed_bytes_ = 0;        // that the allocator may still hold
   std::unique_ptr<env::Actor> actor_;
 };
 

@@ -383,6 +383,19 @@ TEST_F(LargeResponses, DoNotWaitForeverForAStalledClient) {
   EXPECT_TRUE(end_of(second).ok());
 }
 
+TEST_F(LargeResponses, FailWhileStalledClientsHoldAllTheMemory) {
+  context.settings.long_reads.max_memory = 1'000'000;
+  auto stalled = read("large");
+  const auto second = read("large");
+  env.pass(LongReadLimits{}.time_to_send);
+  env.turn();
+  EXPECT_EQ(end_of(second), status_of(fault::kTooManyRequests));
+  EXPECT_EQ(end_of(read("large", true)), status_of(fault::kTimedOut)) << "it was executed";
+  EXPECT_TRUE(end_of(read("small")).ok());
+  stalled.reset();
+  EXPECT_TRUE(end_of(read("large")).ok());
+}
+
 TEST_F(LargeResponses, AreRefusedIfManyWaitUnlessTheyReportAWrite) {
   auto first = read("large");
   const auto second = read("large");

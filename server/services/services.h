@@ -91,6 +91,7 @@ class Services final : public kv::ApplyListener {
     std::function<void(const AuditRecord&)> write_audit;
     std::function<void()> on_anonymous_refusal;
     std::function<void(bool is_low, const DiskSpace&)> on_low_space;
+    std::function<void(bool is_low, std::uint64_t index_bytes)> on_low_memory;
     std::function<DroppedLines()> dropped_log_lines;
     // Called by the applier when it has opened the store, and after each batch.
     std::function<void(const kv::Store&)> on_store_change;

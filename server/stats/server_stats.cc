@@ -67,6 +67,11 @@ void ServerStats::set_disk_low(bool is_low) {
   values_.disk_is_low = is_low;
 }
 
+void ServerStats::set_memory_low(bool is_low) {
+  const MutexLock lock{mutex_};
+  values_.memory_is_low = is_low;
+}
+
 void ServerStats::set_store_under_repair(bool is_under_repair) {
   const MutexLock lock{mutex_};
   values_.store_is_under_repair = is_under_repair;

@@ -82,6 +82,7 @@ class ServerStats {
     bool store_is_full = false;
     bool log_is_full = false;
     bool disk_is_low = false;    // the store is near this member's own limit, or above it
+    bool memory_is_low = false;  // the index is near its share of the memory budget, or above it
     bool store_differs = false;  // from that of another voter, and no majority has decided
     bool store_is_damaged = false;
     bool store_is_under_repair = false;
@@ -105,6 +106,7 @@ class ServerStats {
   // Returns whether the disk of the store or of the log is full.
   [[nodiscard]] bool disk_is_full() const;
   void set_disk_low(bool is_low);
+  void set_memory_low(bool is_low);
   // Sets whether a write to the log has been unfinished for seconds. Returns the previous value.
   bool set_log_hangs(bool hangs) { return log_hangs_.exchange(hangs); }
   [[nodiscard]] bool log_hangs() const { return log_hangs_; }

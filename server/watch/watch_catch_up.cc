@@ -114,9 +114,10 @@ void WatchCatchUp::send_chunk(Watch& watch, const Result<EncodedChunk>& chunk) {
     return;
   }
   if (chunk->is_too_large) {
-    streams_.cancel(watch,
-                    "the events of one revision exceed --max-response-bytes or "
-                    "--max-json-response-bytes; watch fewer keys, or omit prev_kv");
+    streams_.cancel(
+        watch,
+        "the events of one revision exceed --max-response-bytes or "
+        "--max-json-response-bytes; watch fewer keys, omit prev_kv, or raise --memory-budget");
     return;
   }
   streams_.send_events(watch, chunk->messages, chunk->events);

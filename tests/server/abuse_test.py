@@ -27,7 +27,7 @@ from harness import TIMEOUT, background, encoded, output_of, until
 from harness.http2 import (CONTINUATION, DATA, END_HEADERS, END_STREAM, HEADERS, PING, PREFACE, PRIORITY, RST_STREAM, SETTINGS,
                            frame, grpc_head, head, streams)
 
-CONNECTION_MEMORY = 32 << 20
+MEMORY_BUDGET = 128 << 20  # a quarter of it is for the connections
 MOST_GROWTH = 300 << 20  # how much the leader's peak memory may grow during all attacks together
 
 
@@ -234,7 +234,7 @@ def leader(quorate, shared_cluster):
     folder = shared_cluster.folder
     output_of(quorate, "cert", "create", "member", "--host", "127.0.0.1", "--dir", folder)
     members = shared_cluster.start_new("abc", f"--cert-file={folder}/member.pem", f"--key-file={folder}/member.key",
-                                       f"--max-connection-memory={CONNECTION_MEMORY}", tls=["client"])
+                                       f"--memory-budget={MEMORY_BUDGET}", tls=["client"])
     return until(lambda: next((each for each in members if Client(each.client_port, folder).status()[0]), None))
 
 

@@ -394,6 +394,29 @@ tests:
     alert_rule_test:
       - {alertname: QuorateDiskSpaceLow, eval_time: 20m, exp_alerts: []}
 
+  - name: QuorateMemoryLow fires for the member whose index uses 81% of its share
+    interval: 1m
+    input_series:
+      - {series: 'quorate_index_memory_bytes{job="quorate", instance="a"}', values: '810x20'}
+      - {series: 'quorate_index_memory_bytes{job="quorate", instance="b"}', values: '810x20'}
+      - {series: 'quorate_index_memory_limit_bytes{job="quorate", instance="a"}', values: '1000x20'}
+      - {series: 'quorate_index_memory_limit_bytes{job="quorate", instance="b"}', values: '2000x20'}
+    alert_rule_test:
+      - alertname: QuorateMemoryLow
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: a}
+            exp_annotations:
+              summary: The index of a is outgrowing its memory budget.
+              runbook: docs/server/monitoring.md#quoratememorylow
+  - name: QuorateMemoryLow does not fire if the index uses 79% of its share
+    interval: 1m
+    input_series:
+      - {series: 'quorate_index_memory_bytes{job="quorate", instance="a"}', values: '790x20'}
+      - {series: 'quorate_index_memory_limit_bytes{job="quorate", instance="a"}', values: '1000x20'}
+    alert_rule_test:
+      - {alertname: QuorateMemoryLow, eval_time: 20m, exp_alerts: []}
+
   - name: QuorateNoSpace fires if the alarm is active
     interval: 1m
     input_series:

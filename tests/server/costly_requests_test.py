@@ -36,9 +36,8 @@ from harness.methods import json_routes, methods
 MAX_CPU = 2  # seconds for a single request without a range; a quadratic algorithm needs minutes for a large request
 MAX_DELAY = 1  # seconds for which any request lets another client wait
 MAX_MEMORY = 512 << 20
-# The defaults of these limits permit more than MAX_MEMORY.
-MEMORY_FLAGS = [f"--max-response-bytes={128 << 20}", f"--max-json-response-bytes={32 << 20}",
-                f"--max-connection-memory={128 << 20}"]
+# By default, one response may have half of the budget. The search combines it with other costs.
+MEMORY_FLAGS = [f"--memory-budget={MAX_MEMORY}", f"--max-response-bytes={128 << 20}"]
 OBSERVED_CPU = 3  # seconds after which the measurement of a burst or a long read ends
 SEARCH_SECONDS = 600
 MAX_BYTES = {"grpc": 2 << 20, "json": 3 << 20}

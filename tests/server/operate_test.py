@@ -202,13 +202,13 @@ def test_entries_that_are_only_on_disk_survive_a_restart(cluster):
 
 
 def test_a_streamed_range_may_exceed_the_limits_for_unread_responses(quorate, cluster):
-    member = cluster.start_single("--max-waiting-bytes", "3000000", "--max-client-waiting-bytes", "4000000")
+    member = cluster.start_single("--memory-budget=128MiB")  # permits 8 MiB of unread responses
     for number in range(10):
         member.put(f"k{number}", "v" * 1_000_000)
     printed = output_of(quorate, "ctl", f"--endpoints={member.client_url}", "get", "k", "--prefix", "--stream",
                         f"--command-timeout={TIMEOUT}s")
     assert printed.split("\n") == [line for number in range(10) for line in (f"k{number}", "v" * 1_000_000)]
-    assert re.search('grpc_server_msg_sent_total{grpc_method="RangeStream".* 5\n', member.page("/metrics"))
+    assert re.search('grpc_server_msg_sent_total{grpc_method="RangeStream".* 10\n', member.page("/metrics"))
 
 
 def test_deleted_keys_are_not_counted(cluster):

@@ -78,6 +78,10 @@ function describeProblem({ kind, member }: Problem): [string, string] {
       say(`The disk of ${name} has little room.`, `${name} 的磁盘空间不足。`),
       say("Enlarge it, or free some space.", "请扩容磁盘，或释放一些空间。"),
     ],
+    MEMORY_LOW: [
+      say(`The index of ${name} is outgrowing its memory budget.`, `${name} 的索引即将超出内存预算。`),
+      say("Compact the history, or add memory.", "请压缩历史，或增加内存。"),
+    ],
   };
   return texts[kind];
 }

@@ -16,7 +16,7 @@ inline constexpr std::size_t kLargeValueBytes = 600;
 // Makes about three of four limits small. The others stay, because one small limit can hide the
 // paths behind another one.
 void draw_limits(Random& random, server::ServiceSettings& limits);
-// Enables some of the optional features that members need not agree on.
+// Draws a memory budget, and enables some of the optional features that members need not agree on.
 void draw_flags(Random& random, server::ServeOptions& flags);
 
 }  // namespace quorate::storesim

@@ -120,6 +120,10 @@ std::string problem_text(Problem::Kind kind, const std::string& member) {
       return fmt::format("{} is fetching a new store. Keep the other members running.", member);
     case Problem::DISK_LOW:
       return fmt::format("The disk of {} has little room. Enlarge it, or free some space.", member);
+    case Problem::MEMORY_LOW:
+      return fmt::format(
+          "The index of {} is outgrowing its memory budget. Compact the history, or add memory.",
+          member);
     default:
       return "The server reports a problem that this version does not know. Upgrade `quorate`.";
   }

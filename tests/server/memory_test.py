@@ -1,0 +1,150 @@
+"""Tests the memory budget with real members."""
+
+import contextlib
+import itertools
+import socket
+import struct
+from concurrent.futures import ThreadPoolExecutor
+
+import grpc
+import pytest
+
+from harness import TIMEOUT, encoded, run, until
+from harness.http2 import (DATA, END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, WINDOW_UPDATE, frame, grpc_head,
+                           received_frames)
+from harness.methods import methods
+
+MIB = 1 << 20
+METHODS = methods()
+VALUE = b"v" * (16 << 10)
+KEYS_PER_MIB = MIB // len(VALUE)
+
+
+class Call:
+    """A gRPC call on its own connection. Its client accepts only 64 KB until responses() is called."""
+
+    def __init__(self, member, name, **fields):
+        self.method = METHODS[name]
+        message = self.method.request(**fields).SerializeToString()
+        body = struct.pack(">BI", 0, len(message)) + message
+        self.socket = socket.create_connection((member.host, member.client_port), TIMEOUT)
+        self.socket.sendall(PREFACE)
+        self.socket.recv(1, socket.MSG_PEEK)  # the member has sent its settings, which the next frame acknowledges
+        self.socket.sendall(frame(SETTINGS, 1, 0) + frame(HEADERS, END_HEADERS, 1, grpc_head(name.replace(".", "/")))
+                            + frame(DATA, 0 if self.method.asks_many else END_STREAM, 1, body))
+
+    def responses(self):
+        """Yields the responses until the member closes the connection."""
+        window = struct.pack(">I", 1 << 30)
+        self.socket.sendall(frame(WINDOW_UPDATE, 0, 0, window) + frame(WINDOW_UPDATE, 0, 1, window))
+        unread = bytearray()
+        with self.socket:
+            for kind, payload in received_frames(self.socket):
+                unread += payload if kind == DATA else b""
+                while len(unread) >= (end := 5 + int.from_bytes(unread[1:5], "big")):
+                    yield self.method.response.FromString(memoryview(unread)[5:end])
+                    del unread[:end]
+
+
+def key(number):
+    return b"k%06d" % number
+
+
+def keys_of(mebibytes):
+    """Returns the fields of a range with the first keys, whose values have this size."""
+    return {"key": key(0), "range_end": key(mebibytes * KEYS_PER_MIB)}
+
+
+def fill(member, numbers, keys_per_revision):
+    txn = METHODS["KV.Txn"]
+    with grpc.insecure_channel(f"{member.host}:{member.client_port}") as channel:
+        for first in numbers[::keys_per_revision]:
+            puts = [{"request_put": {"key": key(first + each), "value": VALUE}} for each in range(keys_per_revision)]
+            txn.call(channel, [txn.request(success=puts)], 1, (), TIMEOUT)
+
+
+def wait_until_nothing_more_is_sent(member):
+    sent = []
+
+    def has_stopped():
+        sent.append(member.metric("etcd_network_client_grpc_sent_bytes_total"))
+        return sent[-5:] == [sent[-1]] * 5
+
+    until(has_stopped, "the member waits for its clients")
+
+
+def test_large_lists_and_resuming_watches_stay_within_the_budget(cluster):
+    member = cluster.start_single("--memory-budget=512MiB")
+    list_sizes, watch_size, watch_count = [100, 40, 200, 60, 150, 120], 4, 100
+    numbers = range(max(list_sizes) * KEYS_PER_MIB)
+    fill(member, numbers[:watch_size * KEYS_PER_MIB], 2)  # a watch holds at least one whole revision
+    fill(member, numbers[watch_size * KEYS_PER_MIB:], KEYS_PER_MIB)
+    watches = [Call(member, "Watch.Watch", create_request={**keys_of(watch_size), "start_revision": 1, "prev_kv": True})
+               for _ in range(watch_count)]
+    lists = [Call(member, "KV.Range", **keys_of(size)) for size in list_sizes]
+    wait_until_nothing_more_is_sent(member)
+
+    def listed_keys(call):
+        with contextlib.closing(call.responses()) as responses:
+            return [each.key for each in next(responses).kvs]
+
+    def watched_keys(call):
+        with contextlib.closing(call.responses()) as responses:
+            keys = (event.kv.key for response in responses for event in response.events)
+            return list(itertools.islice(keys, watch_size * KEYS_PER_MIB))
+
+    def expected_keys(size):
+        return [key(number) for number in range(size * KEYS_PER_MIB)]
+
+    with ThreadPoolExecutor(len(lists) + len(watches)) as threads:
+        listed, watched = threads.map(listed_keys, lists), threads.map(watched_keys, watches)
+    assert list(listed) == list(map(expected_keys, list_sizes))
+    assert list(watched) == [expected_keys(watch_size)] * watch_count
+    print(f"peak of the resident memory: {member.memory() // MIB} MiB")
+    assert member.memory() < 512 * MIB  # this peak includes the program's file, and so exceeds the anonymous memory
+
+
+def test_members_with_different_budgets_apply_all_commands_alike(cluster):
+    small, medium, large = cluster.define("abc")
+    for member, budget in ((small, "128MiB"), (medium, "512MiB"), (large, "8GiB")):
+        member.flags.append(f"--memory-budget={budget}")
+    cluster.start()
+
+    # The keys exceed the index's share of the small member, and a list of them exceeds its largest response.
+    for number in range(50):
+        large.put(f"{number:02}" + "k" * 1_000_000, "v")
+    small.wait_for_log("memory is low for the index")
+    assert small.metric("quorate_index_memory_bytes") > small.metric("quorate_index_memory_limit_bytes")
+    small.put("after", "the warning")
+    some_keys = {"key": encoded("0"), "range_end": encoded("1")}
+    assert len(medium.call("kv/range", **some_keys)["kvs"]) == 10
+    status, refusal = small.try_call("kv/range", **some_keys)
+    assert status == 429 and "raise --memory-budget" in refusal["message"]
+
+    status, refusal = small.try_call("kv/deleterange", **some_keys, prev_kv=True)
+    assert status == 429 and "they were executed" in refusal["message"]
+    for member in cluster.members:
+        assert member.call("kv/range", key=encoded("0"), range_end=encoded("z"), count_only=True)["count"] == "41"
+    cluster.wait_for_equal_hashes()
+
+    medium.call("kv/deleterange", key=encoded("1"), range_end=encoded("3"))
+    medium.call("kv/compaction", revision=medium.put("last", "v")["header"]["revision"])
+    small.wait_for_log("memory is no longer low")
+    assert "memory is low" not in medium.log() + large.log()
+
+
+@pytest.mark.parametrize("limit, flags, budget, logged", [
+    (300 * MIB, [], 300 * MIB, "/sys/fs/cgroup/"),
+    (50 * MIB, [], 128 * MIB, "the memory budget is too small"),
+    (300 * MIB, ["--memory-budget=1GiB"], 1024 * MIB, "--memory-budget exceeds the available memory")])
+def test_the_budget_follows_the_limit_of_the_container(cluster, limit, flags, budget, logged):
+    """The member sees ordinary files instead of the control groups, in a mount namespace of its own."""
+    in_namespace = ["unshare", "--map-root-user", "--mount", "sh", "-ec"]
+    if run(*in_namespace, "mount -t tmpfs none /sys/fs/cgroup").returncode != 0:
+        pytest.skip("this machine does not permit mount namespaces")
+    member, = cluster.define("a", *flags)
+    member.prefix = [*in_namespace, f"""mount -t tmpfs none /sys/fs/cgroup; mkdir /sys/fs/cgroup/memory
+        echo {limit} | tee /sys/fs/cgroup/memory.max >/sys/fs/cgroup/memory/memory.limit_in_bytes; exec "$@" """, "sh"]
+    member.start()
+    assert member.metric("quorate_memory_budget_bytes") == budget
+    assert logged in member.log()
