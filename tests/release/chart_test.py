@@ -287,6 +287,12 @@ def test_a_release_either_restores_or_runs_pods_whichever_tool_renders_it(releas
     assert '"restore"' not in json.dumps(list(running.values()))
 
 
+def test_the_memory_request_is_the_budget_unless_there_is_a_limit(release):
+    for setting, is_passed in (("replicas=3", True), ("resources.limits.memory=1Gi", False),
+                               ("resources.requests.memory=null", False)):
+        assert ("QUORATE_MEMORY_BUDGET" in release.helm("template", setting)) == is_passed
+
+
 def check_disruption_budget():
     def evict(name):
         eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}}
@@ -301,6 +307,7 @@ def test_the_default_cluster_needs_no_command_after_accidents(release):
     release.helm("install")
     with Writer(release) as writer:
         writer.check("the installation", 3)
+        assert re.search(f"the memory budget is set.*{512 << 20}", kubectl("logs quorate-0"))
         # Only members can use the peer port.
         assert "etcdserver" in release.curl(2380, "quorate-peer-tls", "--insecure")
         assert "etcdserver" not in release.curl(2380, None, "--insecure")

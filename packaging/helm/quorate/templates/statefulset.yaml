@@ -83,6 +83,13 @@ spec:
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            {{- $resources := .Values.resources | default dict }}
+            {{- if and ($resources.requests).memory (not ($resources.limits).memory) }}
+            # A member finds a memory limit by itself, but not a request.
+            - name: QUORATE_MEMORY_BUDGET
+              valueFrom:
+                resourceFieldRef: {resource: requests.memory, divisor: "1"}
+            {{- end }}
             # With the following variables, `kubectl exec POD -- etcdctl` needs no flags.
             {{- if $tls }}
             - {name: ETCDCTL_ENDPOINTS, value: "https://$(POD).{{ $domain }}:2379"}
