@@ -44,7 +44,7 @@ void limit_responses(std::uint64_t budget, const MemoryShares& shares, ServeOpti
 }
 
 // A stream pauses at its limit of unsent bytes, and may then hold one more piece. Both sizes shrink
-// with the share, so that more than a hundred slow streams always fit into it.
+// with the share, so that more than a hundred slow streams fit into it.
 void limit_streams(const MemoryShares& shares, ServeOptions& options) {
   const std::size_t piece = std::max<std::size_t>(shares.clients / 1024, 1);
   lower_to(options.watches.unsent_bytes, piece);
