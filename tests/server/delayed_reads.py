@@ -44,8 +44,17 @@ cold_files = [open_table(cold=True) for _ in READS]
 assert all(map(refuses_to_wait, cold_files))
 assert shared[DELAYED_READS] == before
 
-# These delays last for a day, so all of them can begin only if they overlap.
 shared[DELAY_US] = 24 * 3600 * 10**6
+
+# The real disk delivers a prefetched page long before the day is over.
+prefetched = open_table(cold=True)
+os.posix_fadvise(prefetched, 0, len(DATA), os.POSIX_FADV_WILLNEED)
+assert mmap.mmap(prefetched, 0)[:] == DATA
+assert refuses_to_wait(prefetched)
+before += 1
+assert shared[DELAYED_READS] == before
+
+# These delays last for a day, so all of them can begin only if they overlap.
 readers = [threading.Thread(target=read, args=(file,), daemon=True) for read, file in zip(READS, cold_files)]
 for reader in readers:
     reader.start()
