@@ -51,7 +51,7 @@ class File {
   // Makes all previous writes durable.
   virtual Result<void> sync() = 0;
   virtual Result<std::uint64_t> size() = 0;
-  virtual Result<void> resize(std::uint64_t size) = 0;
+  virtual Result<void> resize(std::uint64_t size) = 0;  // reserves space for added zeros
 
   Result<void> write(std::uint64_t offset, std::string_view bytes) {
     return write(offset, std::span{&bytes, 1});

@@ -104,7 +104,7 @@ Result<void> clear_leftovers(env::Files& files, const std::string& path) {
 Result<void> make_first_segment(env::Files& files, const std::string& log, const Identity& identity,
                                 std::uint32_t size) {
   const std::string spare = env::join(log, spare_name(1));
-  QUORATE_RETURN_IF_ERROR(make_zeros(files, spare, size));
+  QUORATE_RETURN_IF_ERROR(make_zeros(files, spare, size, Zeros::kWritten));
   BatchBuilder checkpoint;
   checkpoint.add(RecordKind::kCheckpoint, GroupId{}, Index{}, Term{});
   BatchHead head;

@@ -22,6 +22,11 @@ Result<void> write_zeros(env::File& file, std::uint32_t size) {
   return {};
 }
 
+Result<void> reserve_zeros(env::File& file, std::uint32_t size) {
+  QUORATE_RETURN_IF_ERROR(file.resize(size));
+  return file.sync();
+}
+
 }  // namespace
 
 std::string segment_name(std::uint32_t number) {
@@ -47,10 +52,12 @@ std::optional<std::uint32_t> number_of(std::string_view name, std::string_view p
                                   : std::nullopt;
 }
 
-Result<void> make_zeros(env::Files& files, const std::string& path, std::uint32_t size) {
+Result<void> make_zeros(env::Files& files, const std::string& path, std::uint32_t size,
+                        Zeros zeros) {
   auto file = files.open(path, env::OpenMode::kOverwrite);
   QUORATE_RETURN_IF_ERROR(file);
-  auto written = write_zeros(*file.value(), size);
+  auto written = zeros == Zeros::kWritten ? write_zeros(*file.value(), size)
+                                          : reserve_zeros(*file.value(), size);
   if (!written) {
     file->reset();
     // If this fails, the next Wal::open() deletes the file.

@@ -37,9 +37,14 @@ std::string spare_name(std::uint32_t number);
 std::string unfinished_name(std::uint32_t number);
 std::optional<std::uint32_t> number_of(std::string_view name, std::string_view prefix);
 
+// Writing the zeros of a segment takes up to a second. Reserving their space is immediate, but then
+// each sync of a new block must also write the file system's journal.
+enum class Zeros : std::uint8_t { kWritten, kReserved };
+
 // Creates a durable file that contains `size` zeros, so that later writes need no new disk blocks.
 // Leaves no file behind if it fails.
-Result<void> make_zeros(env::Files& files, const std::string& path, std::uint32_t size);
+Result<void> make_zeros(env::Files& files, const std::string& path, std::uint32_t size,
+                        Zeros zeros);
 
 // Turns an unused file into a segment with this header and `checkpoint` as its first batch. The
 // segment and its new name are durable on return.

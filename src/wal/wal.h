@@ -251,7 +251,7 @@ class Wal {
   Result<void> begin_segment(std::uint64_t room);
   void add_checkpoint(BatchBuilder& batch) const;
   Result<Spare> take_spare(std::uint32_t size);
-  Result<Spare> make_spare(std::uint32_t size, std::uint64_t needed);
+  Result<Spare> make_spare(std::uint32_t size, std::uint64_t needed, Zeros zeros);
   bool begin_maintenance();
   void end_maintenance();
   void retire();

@@ -108,12 +108,12 @@ Result<Wal::Spare> Wal::take_spare(std::uint32_t size) {
       return *spare;
     }
   }
-  return make_spare(size, size);
+  return make_spare(size, size, Zeros::kReserved);  // all writes wait for this segment
 }
 
 // Creates an unused segment file. Fails early if the disk has less free space than `needed`,
 // because filling it up would make other writers fail.
-Result<Wal::Spare> Wal::make_spare(std::uint32_t size, std::uint64_t needed) {
+Result<Wal::Spare> Wal::make_spare(std::uint32_t size, std::uint64_t needed, Zeros zeros) {
   const auto free = files_.free_bytes(directory_.log());
   if (free && free.value() < needed) {
     return Error{ErrorCode::kExhausted, directory_.log() + ": the next segment of the log needs " +
@@ -127,7 +127,7 @@ Result<Wal::Spare> Wal::make_spare(std::uint32_t size, std::uint64_t needed) {
   }
   const std::string unfinished = env::join(directory_.log(), unfinished_name(number));
   Spare spare{env::join(directory_.log(), spare_name(number)), size};
-  QUORATE_RETURN_IF_ERROR(make_zeros(files_, unfinished, size));
+  QUORATE_RETURN_IF_ERROR(make_zeros(files_, unfinished, size, zeros));
   QUORATE_RETURN_IF_ERROR(files_.rename(unfinished, spare.path));
   return spare;
 }
@@ -219,7 +219,8 @@ Result<void> Wal::maintain() {
   }
   if (done && !enough) {
     // Leaves space for the state machines, which may need it earlier than the log.
-    auto spare = make_spare(options_.segment_bytes, std::uint64_t{2} * options_.segment_bytes);
+    const std::uint64_t needed = std::uint64_t{2} * options_.segment_bytes;
+    auto spare = make_spare(options_.segment_bytes, needed, Zeros::kWritten);
     if (spare) {
       const MutexLock lock{mutex_};
       spares_.push_back(spare->path);

@@ -182,6 +182,12 @@ class PosixFile final : public File {
 
   Result<void> resize(std::uint64_t size) override {
     const auto length = static_cast<off_t>(size);
+    const bool grows = length > ::lseek(descriptor_.number(), 0, SEEK_END);
+    if (grows &&
+        uninterrupted([&] { return ::fallocate(descriptor_.number(), 0, 0, length); }) != 0 &&
+        errno != EOPNOTSUPP) {
+      return refused("resize", path_, errno);
+    }
     if (uninterrupted([&] { return ::ftruncate(descriptor_.number(), length); }) != 0) {
       return refused("resize", path_, errno);
     }

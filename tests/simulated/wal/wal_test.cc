@@ -238,6 +238,24 @@ TEST_F(WalTest, UnusedSegmentsCanBeDeletedToFreeTheirSpace) {
   EXPECT_EQ(log.recover(1).last, Index{2});
 }
 
+// Writing the zeros of a real segment takes up to a second, and all commands would wait for it.
+TEST(WalSegments, AWriterWithoutAnUnusedSegmentDoesNotFillTheNextOneWithZeros) {
+  LogOnDisk log;
+  log.options.segment_bytes = 8U << 20U;
+  log.create();
+  log.open();
+  const std::string large(5U << 20U, 'x');
+  log.write(write_of(1, {entry(1, 1, large)}));
+  log.sync();
+  const std::uint64_t before = log.disk.operations();
+  log.write(write_of(1, {entry(2, 1, large)}));
+  log.sync();
+  EXPECT_EQ(log.wal->segments(), 2U);
+  EXPECT_LT(log.disk.operations() - before, 32U);
+  log.open();
+  EXPECT_EQ(log.recover(1).last, Index{2});
+}
+
 // A temporary error can occur, for example, while the process has no free file descriptor.
 TEST_F(WalTest, ASegmentIsRecycledAfterATemporaryError) {
   for (const std::uint32_t spares : {0U, 2U}) {
