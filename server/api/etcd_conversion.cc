@@ -155,14 +155,6 @@ void fill(mvccpb::KeyValue& message, const kv::KeyValue& pair) {
   message.set_lease(pair.lease);
 }
 
-void fill(mvccpb::Event& message, const kv::ChangeEvent& event) {
-  message.set_type(event.kind == kv::EventKind::kPut ? mvccpb::Event::PUT : mvccpb::Event::DELETE);
-  fill(*message.mutable_kv(), event.kv);
-  if (event.previous) {
-    fill(*message.mutable_prev_kv(), *event.previous);
-  }
-}
-
 void fill(pb::RangeResponse& message, const kv::RangeResponse& response) {
   QUORATE_ASSERT(response.unread == nullptr);
   for (const kv::KeyValue& each : response.kvs) {

@@ -23,7 +23,6 @@ kv::TxnRequest to_request(const pb::TxnRequest& message);
 
 // These functions fill in everything except the header.
 void fill(mvccpb::KeyValue& message, const kv::KeyValue& pair);
-void fill(mvccpb::Event& message, const kv::ChangeEvent& event);
 void fill(pb::RangeResponse& message, const kv::RangeResponse& response);
 void fill(pb::PutResponse& message, const kv::PutResponse& response);
 void fill(pb::DeleteRangeResponse& message, const kv::DeleteRangeResponse& response);

@@ -6,13 +6,15 @@
 #include <utility>
 #include <variant>
 
-#include "server/api/etcd_conversion.h"
+#include "server/api/pair_encoding.h"
 #include "server/grpc/typed_handlers.h"
 #include "server/proto/kv.pb.h"
 #include "server/store/range_read.h"
 
 namespace quorate::server {
 namespace {
+
+namespace pb = etcdserverpb;
 
 // The maximum size in bytes of an encoded pair without its key and value. It is also the maximum
 // size of an encoded response without its pairs.
@@ -57,33 +59,25 @@ class ResponseWriter {
       return write_range(header, *range);
     }
     if (const auto* put = std::get_if<kv::PutResponse>(&response)) {
-      pb::PutResponse part;
-      return write_with_pairs(header, *put, part, *part.mutable_prev_kv());
+      return write_put(header, *put);
     }
     if (const auto* deletion = std::get_if<kv::DeleteRangeResponse>(&response)) {
-      pb::DeleteRangeResponse part;
-      return write_with_pairs(header, *deletion, part, *part.add_prev_kvs());
+      return write_deletion(header, *deletion);
     }
     return write_txn(header, std::get<kv::TxnResponse>(response));
   }
 
  private:
-  // Writes what the applier has put into the response, and then `part` once for each unread pair.
-  // `slot` is the field of `part` for this pair.
-  template <class Response, class Message>
-  Result<void> write_with_pairs(const pb::ResponseHeader& header, Response response,
-                                const Message& part, mvccpb::KeyValue& slot) {
-    const auto reader = std::exchange(response.unread, nullptr);
-    Message first;
-    *first.mutable_header() = header;
-    fill(first, response);
-    append(first);
-    while (reader && reader->unread_pairs() > 0) {
-      auto pairs = reader->read(*view_, piece_bytes_);
+  // Writes the pairs that the applier has read, and then those of `unread`, which can be null.
+  Result<void> write_pairs(int field, std::span<const kv::KeyValue> read, kv::RangeReader* unread) {
+    for (const kv::KeyValue& pair : read) {
+      append_pair(field, pair, out_);
+    }
+    while (unread != nullptr && unread->unread_pairs() > 0) {
+      auto pairs = unread->read(*view_, piece_bytes_);
       QUORATE_RETURN_IF_ERROR(pairs);
       for (kv::KeyValue& pair : *pairs) {
-        fill(slot, std::exchange(pair, {}));
-        append(part);
+        append_pair(field, std::exchange(pair, {}), out_);
       }
     }
     return {};
@@ -91,14 +85,35 @@ class ResponseWriter {
 
   Result<void> write_range(const pb::ResponseHeader& header, const kv::RangeResponse& range) {
     pb::RangeResponse part;
-    QUORATE_RETURN_IF_ERROR(write_with_pairs(header, range, part, *part.add_kvs()));
-    if (range.unread) {
-      part.clear_kvs();
-      part.set_more(range.unread->more());
-      part.set_count(range.unread->count());
-      append(part);
-    }
+    *part.mutable_header() = header;
+    append(part);
+    QUORATE_RETURN_IF_ERROR(
+        write_pairs(pb::RangeResponse::kKvsFieldNumber, range.kvs, range.unread.get()));
+    part.clear_header();
+    part.set_more(range.unread ? range.unread->more() : range.more);
+    part.set_count(range.unread ? range.unread->count() : range.count);
+    append(part);
     return {};
+  }
+
+  Result<void> write_put(const pb::ResponseHeader& header, const kv::PutResponse& put) {
+    pb::PutResponse part;
+    *part.mutable_header() = header;
+    append(part);
+    if (put.previous) {
+      append_pair(pb::PutResponse::kPrevKvFieldNumber, *put.previous, out_);
+    }
+    return write_pairs(pb::PutResponse::kPrevKvFieldNumber, {}, put.unread.get());
+  }
+
+  Result<void> write_deletion(const pb::ResponseHeader& header,
+                              const kv::DeleteRangeResponse& deletion) {
+    pb::DeleteRangeResponse part;
+    *part.mutable_header() = header;
+    part.set_deleted(deletion.deleted);
+    append(part);
+    return write_pairs(pb::DeleteRangeResponse::kPrevKvsFieldNumber, deletion.previous,
+                       deletion.unread.get());
   }
 
   Result<void> write_txn(const pb::ResponseHeader& header, const kv::TxnResponse& txn) {

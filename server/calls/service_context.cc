@@ -16,22 +16,22 @@ void propose_as(ServiceContext& context, const std::shared_ptr<const ClientIdent
     context.backend.propose(command, std::move(callback));
     return;
   }
-  context.backend.propose(
-      command, [&context, identity, encoded = kv::encode(command), callback = std::move(callback)](
-                   const rpc::Status& status, kv::StoreOutcome outcome) {
-        if (outcome.refusal != kv::StoreRefusal::kAuthOldRevision) {
-          callback(status, std::move(outcome));
-          return;
-        }
-        const ClientIdentity now = context.tokens.identify(identity->proof);
-        if (!now.status.ok()) {
-          callback(now.status, std::move(outcome));
-          return;
-        }
-        kv::StoreCommand again = kv::decode_command(encoded).value();
-        again.caller = now.caller();
-        context.backend.propose(again, callback);
-      });
+  context.backend.propose(command, [&context, identity, encoded = kv::encode_shared(command),
+                                    callback = std::move(callback)](const rpc::Status& status,
+                                                                    kv::StoreOutcome outcome) {
+    if (outcome.refusal != kv::StoreRefusal::kAuthOldRevision) {
+      callback(status, std::move(outcome));
+      return;
+    }
+    const ClientIdentity now = context.tokens.identify(identity->proof);
+    if (!now.status.ok()) {
+      callback(now.status, std::move(outcome));
+      return;
+    }
+    kv::StoreCommand again = kv::decode_command(encoded.text()).value();
+    again.caller = now.caller();
+    context.backend.propose(again, callback);
+  });
 }
 
 void grant_new_lease(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& identity,

@@ -21,7 +21,7 @@ ClusterBackend::ClusterBackend(env::Env& env, env::Executor& loop, BackendSettin
 
 void ClusterBackend::submit(const kv::StoreCommand& command, RequestRoute route,
                             CommandCallback callback) {
-  loop_.run([this, route, by_server = command.caller.server, encoded = kv::encode(command),
+  loop_.run([this, route, by_server = command.caller.server, encoded = kv::encode_shared(command),
              callback = std::move(callback)]() mutable {
     // These checks skip the server's own commands. They are few, and some of them remove clients
     // that have left from the queue of a lock.
@@ -38,7 +38,7 @@ void ClusterBackend::submit(const kv::StoreCommand& command, RequestRoute route,
       return;
     }
     const auto request = add_request(std::move(callback), nullptr);
-    runtime().propose(kStoreGroup, Bytes::copy_of(std::string_view{encoded}), route,
+    runtime().propose(kStoreGroup, std::move(encoded), route,
                       [this, request, route](const Outcome& outcome, StateMachine* machine) {
                         on_proposal_outcome(request, route, outcome, machine);
                       });

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "server/api/etcd_conversion.h"
+#include "server/api/range_encoding.h"
 #include "server/api/request_description.h"
 
 namespace quorate::server {
@@ -125,8 +126,14 @@ void send_outcome(ServiceContext& context, const rpc::Reply& reply,
     reply.send(rpc::encode(message));
     reply.finish({});
   };
-  if (const auto* range = std::get_if<kv::RangeResponse>(&outcome.response)) {
-    send(pb::RangeResponse{}, *range);
+  if (std::holds_alternative<kv::RangeResponse>(outcome.response)) {
+    pb::ResponseHeader header;
+    context.fill(header, outcome.revision);
+    BytesBuilder buffer{max_encoded_size(outcome.response)};
+    const auto encoded = encode_read(header, outcome, SIZE_MAX, buffer);
+    QUORATE_ASSERT(encoded.has_value());
+    reply.send(buffer.finish());
+    reply.finish({});
   } else if (const auto* put = std::get_if<kv::PutResponse>(&outcome.response)) {
     send(pb::PutResponse{}, *put);
   } else if (const auto* deletion = std::get_if<kv::DeleteRangeResponse>(&outcome.response)) {

@@ -9,17 +9,24 @@
 namespace quorate::kv {
 namespace {
 
-// Initial capacity of the buffer. Most commands are smaller.
-constexpr std::size_t kUsualSize = 512;
+void write_command(auto& out, const StoreCommand& command) {
+  out.byte(kCommandVersion);
+  wire::Encoder{out}("command", command);
+}
 
 }  // namespace
 
 std::string encode(const StoreCommand& command) {
-  std::string out;
-  out.reserve(kUsualSize);
-  out.push_back(static_cast<char>(kCommandVersion));
-  wire::append(out, command);
-  return out;
+  return std::string{encode_shared(command).text()};
+}
+
+Bytes encode_shared(const StoreCommand& command) {
+  wire::SizeCounter size;
+  write_command(size, command);
+  BytesBuilder bytes{size.position()};
+  wire::WriterTo writer{bytes};
+  write_command(writer, command);
+  return bytes.finish();
 }
 
 Result<StoreCommand> decode_command(std::string_view bytes, std::uint8_t newest) {

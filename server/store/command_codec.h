@@ -18,6 +18,7 @@
 #include <string_view>
 
 #include "base/result.h"
+#include "quorate/bytes.h"
 #include "server/store/command.h"
 
 namespace quorate::kv {
@@ -26,6 +27,8 @@ namespace quorate::kv {
 inline constexpr std::uint8_t kCommandVersion = 1;
 
 [[nodiscard]] std::string encode(const StoreCommand& command);
+// Does the same in the form in which the log shares a command, which saves a copy.
+[[nodiscard]] Bytes encode_shared(const StoreCommand& command);
 // Returns kCorrupt if this member does not support the command's version, and kInvalid if the bytes
 // are not a valid command. The strings of the command refer to `bytes`.
 Result<StoreCommand> decode_command(std::string_view bytes, std::uint8_t newest = kCommandVersion);

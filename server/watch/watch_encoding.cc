@@ -4,7 +4,7 @@
 #include <utility>
 
 #include <absl/container/inlined_vector.h>
-#include "server/api/etcd_conversion.h"
+#include "server/api/pair_encoding.h"
 #include "server/grpc/typed_handlers.h"
 
 namespace quorate::server {
@@ -36,7 +36,6 @@ class EventEncoder {
     return response_bytes_;
   }
 
-  // Appends the event as a WatchResponse of its own. Protobuf readers merge these into one.
   void write(const kv::ChangeEvent& event) {
     MessagePlan& plan = plans_.at(messages_.size());
     if (out_.size() == 0) {
@@ -44,11 +43,7 @@ class EventEncoder {
       out_ = BytesBuilder{format_.head.ByteSizeLong() + plan.bytes};
       rpc::append_encoded(format_.head, out_);
     }
-    fill(slot_, event);
-    if (!has_previous(event)) {
-      slot_.clear_prev_kv();
-    }
-    rpc::append_encoded(one_event_, out_);
+    append_event(pb::WatchResponse::kEventsFieldNumber, event, format_.prev_kv, out_);
     if (--plan.events == 0) {
       messages_.push_back(std::exchange(out_, {}).finish());
     }
@@ -76,8 +71,6 @@ class EventEncoder {
   absl::InlinedVector<MessagePlan, 1> plans_;
   std::int64_t revision_ = 0;  // of the last planned event
   std::size_t response_bytes_ = 0;
-  pb::WatchResponse one_event_;
-  mvccpb::Event& slot_ = *one_event_.add_events();
   BytesBuilder out_;
   std::vector<Bytes> messages_;
 };
