@@ -80,6 +80,9 @@ class Backend {
   // `confirmed` on the event loop. Its argument is false if the confirmation has failed, or if the
   // log may contain a revocation of this lease about which the services have no notice yet.
   virtual void confirm_lease(std::int64_t id, std::function<void(bool)> confirmed) = 0;
+  // Returns for how long a backup must pause after it has read `bytes`, so that it does not delay
+  // the writes of clients.
+  [[nodiscard]] virtual Duration pause_after_transfer(std::uint64_t /*bytes*/) { return {}; }
   // Logs why the store has failed, and returns the error for the client.
   virtual rpc::Status report_store_failure(const Error& why) = 0;
 

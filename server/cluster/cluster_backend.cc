@@ -54,6 +54,10 @@ void ClusterBackend::on_proposal_outcome(const std::shared_ptr<WaitingRequest>& 
   if (machine != nullptr) {
     auto result = outcomes_.take(static_cast<kv::Store&>(*machine), outcome.position.index);
     loop_.post([this, request, result = std::move(result)]() mutable {
+      if (leader() != self()) {
+        const Instant now = env_.now();
+        transfer_rate_.on_forwarded_write(now - (request->deadline - settings_.deadline), now);
+      }
       const rpc::Status status = status_of(result.refusal);
       answer(*request, status, std::move(result));
     });
@@ -333,6 +337,7 @@ void ClusterBackend::on_leader_change(GroupId /*group*/, NodeId leader, Term ter
 }
 
 void ClusterBackend::on_leader_entries(GroupId /*group*/, std::span<const Entry> entries) {
+  transfer_rate_.on_leader_entries(entries, env_.now());
   for (const Entry& entry : entries) {
     if (entry.kind != EntryKind::kCommand) {
       continue;
@@ -345,6 +350,7 @@ void ClusterBackend::on_leader_entries(GroupId /*group*/, std::span<const Entry>
 
 void ClusterBackend::on_progress(GroupId /*group*/, Index /*committed*/, Index applied) {
   applied_.store(applied.value());
+  transfer_rate_.on_applied(applied, env_.now());
   std::erase_if(revocations_, [applied](const auto& each) { return each.second <= applied; });
 }
 

@@ -26,6 +26,7 @@
 #include "server/api/settings.h"
 #include "server/cluster/backend.h"
 #include "server/cluster/outcome_taker.h"
+#include "server/cluster/transfer_rate.h"
 
 namespace quorate::server {
 
@@ -98,6 +99,10 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   [[nodiscard]] std::map<NodeId, Duration> reached_for() const override;
   [[nodiscard]] bool has_caught_up() const override { return has_caught_up_.load(); }
   [[nodiscard]] bool is_learner() const override { return is_learner_.load(); }
+  // Also implements RuntimeObserver's function of this name.
+  [[nodiscard]] Duration pause_after_transfer(std::uint64_t bytes) override {
+    return transfer_rate_.pause_after(bytes, env_.now());
+  }
   [[nodiscard]] ServerStats& stats() override { return stats_; }
   void audit(const std::string& method, const std::string& request) override {
     if (settings_.audit) {
@@ -153,6 +158,7 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   std::atomic<std::uint64_t> term_{0};
   std::atomic<std::uint64_t> leader_changes_{0};
   OutcomeTaker outcomes_;
+  TransferRate transfer_rate_;
   std::atomic<std::uint64_t> applied_{0};
   std::atomic<std::int64_t> failure_second_{-1};  // when a failure of the store was logged last
   std::atomic<bool> is_learner_{false};

@@ -63,6 +63,16 @@ TEST_F(ClusterBackendTest, ACommandIsAcceptedHoweverManyOthersMustBeAppliedBefor
   EXPECT_EQ(propose({{}, kv::CompactRequest{1}}), status_of(fault::kStopped));
 }
 
+TEST_F(ClusterBackendTest, TransfersPauseForAsLongAsALeadersEntriesTake) {
+  RuntimeObserver& observer = backend;
+  const std::vector<Entry> entries{{Term{1}, Index{5}, EntryKind::kCommand, {}}};
+  observer.on_leader_entries(kStoreGroup, entries);
+  env.pass(std::chrono::milliseconds{20});
+  observer.on_progress(kStoreGroup, Index{5}, Index{5});
+  EXPECT_EQ(observer.pause_after_transfer(TransferRate::kBytesPerWrite),
+            std::chrono::milliseconds{20});
+}
+
 TEST_F(ClusterBackendTest, AStallIsNotLoggedIfAFullDiskExplainsIt) {
   struct EventCounter final : RuntimeObserver {
     void on_runtime_event(const RuntimeEvent& /*event*/) override { ++events; }

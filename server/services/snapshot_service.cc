@@ -10,8 +10,8 @@
 namespace quorate::server {
 namespace {
 
-// The time until a slow client is checked again. It doubles while no client reads. The first pause
-// is shorter than the time in which a fast client reads the unsent bytes.
+// The time until waiting streams are checked again. It doubles while all of them wait. The first
+// pause is shorter than the time in which a fast client reads the unsent bytes.
 constexpr Duration kFirstClientPause = std::chrono::microseconds{500};
 constexpr Duration kLongestClientPause = std::chrono::milliseconds{8};
 
@@ -60,8 +60,8 @@ SnapshotStreams::SnapshotStreams(env::Env& env, ServiceContext& context)
 }
 
 void SnapshotStreams::open(kv::StoreView view, const rpc::Reply& reply) {
-  auto stream =
-      std::make_unique<SnapshotStream>(SnapshotStream{reply, SnapshotWriter{std::move(view)}});
+  auto stream = std::make_unique<SnapshotStream>(
+      SnapshotStream{reply, SnapshotWriter{std::move(view)}, env_.now()});
   mailbox_.put(std::move(stream), *actor_);
 }
 
@@ -95,7 +95,7 @@ SnapshotStreams::StreamProgress SnapshotStreams::turn(SnapshotStream& stream) {
   if (stream.reply.unsent_bytes() > limits_.unsent_bytes || !stream.reply.has_room()) {
     stream.deadline = std::min(stream.deadline, env_.now() + limits_.stall);
     if (env_.now() < stream.deadline) {
-      return StreamProgress::kSlow;
+      return StreamProgress::kWaiting;
     }
     stream.reply.finish({rpc::Code::kDeadlineExceeded,
                          "the client has received no part of the snapshot for a minute; check its "
@@ -108,6 +108,9 @@ SnapshotStreams::StreamProgress SnapshotStreams::turn(SnapshotStream& stream) {
     return StreamProgress::kOn;
   }
   if (!stream.writer.done()) {
+    if (!take_read_turn(stream)) {
+      return StreamProgress::kWaiting;
+    }
     if (const auto read = stream.writer.next(stream.piece); !read) {
       return fail(stream, read.error());
     }
@@ -116,6 +119,19 @@ SnapshotStreams::StreamProgress SnapshotStreams::turn(SnapshotStream& stream) {
   }
   stream.reply.finish({});
   return StreamProgress::kOver;
+}
+
+// Returns false while the stream must pause for the writes of clients. The pause grows with the
+// number of streams, so that they share one rate.
+bool SnapshotStreams::take_read_turn(SnapshotStream& stream) {
+  const Instant now = env_.now();
+  const bool is_silent_for_long = stream.sent_bytes == 0 && now >= stream.opened + limits_.silence;
+  if (now < stream.next_read && !is_silent_for_long) {
+    return false;
+  }
+  const std::size_t bytes = streams_.size() * context_.settings.store.transfer_step_bytes;
+  stream.next_read = now + context_.backend.pause_after_transfer(bytes);
+  return true;
 }
 
 SnapshotStreams::StreamProgress SnapshotStreams::fail(const SnapshotStream& stream,

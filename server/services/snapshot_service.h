@@ -18,7 +18,8 @@ namespace quorate::server {
 // SnapshotStreams: the actor that sends snapshots to clients. It sends one piece to each client in
 // turn. It reads from views of the store, so the store can apply commands at the same time. A
 // client that does not read receives no more pieces, but its view keeps compacted data on the disk.
-// So the server ends a stream whose client has read nothing for a minute.
+// So the server ends a stream whose client has read nothing for a minute. The streams slow down
+// while writes take long (transfer_rate.h).
 class SnapshotStreams {
  public:
   // Requires: `context` outlives this object.
@@ -32,12 +33,14 @@ class SnapshotStreams {
   void open(kv::StoreView view, const rpc::Reply& reply);
 
  private:
-  // The state of a stream after its turn: it can continue, the client is too slow, or it has ended.
-  enum class StreamProgress : std::uint8_t { kOn, kSlow, kOver };
+  // The state of a stream after its turn: it can continue, it must wait, or it has ended.
+  enum class StreamProgress : std::uint8_t { kOn, kWaiting, kOver };
 
   struct SnapshotStream {
     rpc::Reply reply;
     SnapshotWriter writer;
+    Instant opened;
+    Instant next_read = Instant::min();
     std::string piece = {};        // the last one from the writer
     std::string_view unsent = {};  // the rest of `piece`
     std::uint64_t sent_bytes = 0;
@@ -46,6 +49,7 @@ class SnapshotStreams {
 
   void work();
   StreamProgress turn(SnapshotStream& stream);
+  bool take_read_turn(SnapshotStream& stream);
   StreamProgress fail(const SnapshotStream& stream, const Error& error);
   void send(SnapshotStream& stream);
 

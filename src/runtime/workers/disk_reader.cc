@@ -56,25 +56,59 @@ DiskReader::DiskReader(env::Env& env, wal::Wal& wal, wal::SnapshotStore& snapsho
 void DiskReader::work() {
   mailbox_.take(tasks_);
   for (DiskReaderTask& task : tasks_) {
-    std::visit(Overloaded{[&](ReadEntries& it) { on_read_entries(task, it); },
-                          [&](OfferSnapshot& it) { on_offer_snapshot(task, it); },
-                          [&](SendSnapshotPiece& it) { on_send_snapshot_piece(task, it); },
-                          [&](SendLostEntry& it) { on_send_lost_entry(task, it); },
-                          [&](OfferNewestSnapshot& it) { on_offer_newest_snapshot(task, it); },
-                          [&](MaintainLog& it) { on_maintain_log(task, it); },
-                          [&](RestartReplica& it) { on_restart_replica(task, it); },
-                          [&](VerifySnapshots& it) { on_verify_snapshots(task, it); },
-                          [&](SaveKnownPeers& it) { on_save_known_peers(task, it); },
-                          [&](ReleaseMemory& it) { on_release_memory(task, it); }},
-               task.what);
+    if (is_transfer(task)) {
+      paused_transfers_.push_back(std::move(task));
+      continue_transfers();
+    } else {
+      handle(task);
+    }
   }
   recycle(tasks_);
-  const Instant next = std::min({check_transfers(), restart_replicas(), inspect()});
+  const Instant next =
+      std::min({continue_transfers(), check_transfers(), restart_replicas(), inspect()});
   if (const auto removed = snapshots_.finish_removals(); !removed) {
     log_note(observer_, "an old snapshot could not be deleted, and is kept until the next start",
              {{"error", removed.error().message}});
   }
   actor_->alarm(next);
+}
+
+void DiskReader::handle(DiskReaderTask& task) {
+  std::visit(Overloaded{[&](ReadEntries& it) { on_read_entries(task, it); },
+                        [&](OfferSnapshot& it) { on_offer_snapshot(task, it); },
+                        [&](SendSnapshotPiece& it) { on_send_snapshot_piece(task, it); },
+                        [&](SendLostEntry& it) { on_send_lost_entry(task, it); },
+                        [&](OfferNewestSnapshot& it) { on_offer_newest_snapshot(task, it); },
+                        [&](MaintainLog& it) { on_maintain_log(task, it); },
+                        [&](RestartReplica& it) { on_restart_replica(task, it); },
+                        [&](VerifySnapshots& it) { on_verify_snapshots(task, it); },
+                        [&](SaveKnownPeers& it) { on_save_known_peers(task, it); },
+                        [&](ReleaseMemory& it) { on_release_memory(task, it); }},
+             task.what);
+}
+
+bool DiskReader::is_transfer(const DiskReaderTask& task) const {
+  if (const auto* entries = std::get_if<ReadEntries>(&task.what)) {
+    return entries->read.reader != wal_.directory().identity().node;
+  }
+  return std::holds_alternative<SendSnapshotPiece>(task.what);
+}
+
+// Handles the reads for peers until the next pause. Returns the end of this pause, or kNever if no
+// read waits. The time of a read counts towards the pause after it.
+Instant DiskReader::continue_transfers() {
+  while (!paused_transfers_.empty()) {
+    const Instant now = env_.now();
+    if (now < next_transfer_) {
+      return next_transfer_;
+    }
+    handle(paused_transfers_.front());
+    paused_transfers_.pop_front();
+    if (observer_ != nullptr) {
+      next_transfer_ = now + observer_->pause_after_transfer(std::exchange(transferred_bytes_, 0));
+    }
+  }
+  return kNever;
 }
 
 // Restarts the repaired replicas. Returns the time at which this function must run again.
@@ -146,7 +180,12 @@ void DiskReader::on_read_entries(const DiskReaderTask& task, ReadEntries& read) 
   } else {
     answer.entries = std::move(found->entries);
   }
-  const bool for_peer = wanted.reader != wal_.directory().identity().node;
+  const bool for_peer = is_transfer(task);
+  if (for_peer && answer.entries) {
+    for (const Entry& entry : *answer.entries) {
+      transferred_bytes_ += entry.cost();
+    }
+  }
   if (for_peer && !answer.entries && answer.entries.error().code == ErrorCode::kCorrupt) {
     log_note(observer_, task.group, "a peer gets a snapshot instead of a corrupt entry",
              {{"peer", wanted.reader}, {"error", answer.entries.error().message}});
@@ -288,6 +327,7 @@ void DiskReader::on_offer_newest_snapshot(const DiskReaderTask& task, OfferNewes
 
 void DiskReader::on_send_snapshot_piece(const DiskReaderTask& task, SendSnapshotPiece& piece) {
   const SnapshotPieceRequest& want = piece.want;
+  transferred_bytes_ += std::min(want.size, kMaxPieceBytes);
   SnapshotTransfer& transfer = transfers_[{task.group, piece.to}];
   const bool was_before = transfer.install && transfer.files &&
                           want.snapshot.last.index < transfer.files->manifest().meta.last.index;

@@ -7,6 +7,9 @@
 // piece, the disk reader offers the same snapshot again, even if there are newer ones. So the
 // transfer continues where it stopped. A whole transfer has no timeout.
 //
+// The observer can slow these transfers down, and also those of old entries. The reads for peers
+// then wait in a queue, while the disk reader continues with its other tasks.
+//
 // Once a day, the disk reader slowly verifies the newest snapshot of each group, to find corruption
 // in files that are never read. The applier replaces a corrupt snapshot.
 #pragma once
@@ -75,6 +78,9 @@ class DiskReader {
   };
 
   void work();
+  void handle(DiskReaderTask& task);
+  [[nodiscard]] bool is_transfer(const DiskReaderTask& task) const;
+  Instant continue_transfers();
   Instant check_transfers();
   void send_offer(GroupId group, const SnapshotTransfer& transfer, const Message& install);
   Instant restart_replicas();
@@ -110,6 +116,9 @@ class DiskReader {
   env::Mailbox<DiskReaderTask> mailbox_;
   std::vector<DiskReaderTask> tasks_;
   std::map<std::pair<GroupId, NodeId>, SnapshotTransfer> transfers_;
+  std::deque<DiskReaderTask> paused_transfers_;
+  Instant next_transfer_ = Instant::min();  // the end of the pause
+  std::uint64_t transferred_bytes_ = 0;     // by the current task
   env::Mailbox<NodeId> interrupted_;
   std::vector<SnapshotName> corrupt_snapshots_;
   std::map<GroupId, ReadFailures> failures_;          // of snapshots

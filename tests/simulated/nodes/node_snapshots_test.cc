@@ -130,6 +130,16 @@ TEST_F(NodesWithABandwidthLimit, ASnapshotArrivesAtThePermittedRate) {
   EXPECT_EQ(get(behind, "k7", ReadKind::kLocal), std::string(300, 'b'));
 }
 
+TEST_F(NodeSnapshots, TheObserverSlowsTheTransferOfASnapshotDown) {
+  pause_per_byte = 1us;
+  const auto [first, behind] = leave_follower_behind(4'000'000);
+  start(behind);
+  world.run_for(3s);
+  EXPECT_EQ(get(behind, "k7", ReadKind::kLocal), "");
+  world.run_for(3s);
+  EXPECT_EQ(get(behind, "k7", ReadKind::kLocal), std::string(300, 'b'));
+}
+
 TEST_F(NodeSnapshots, APausedStateMachineReceivesASnapshotAndLaterCommandsWhenItResumes) {
   const auto [first, behind] = leave_follower_behind(10);
   start(behind);

@@ -267,6 +267,9 @@ class SimulatedNodes : public ::testing::Test, private RuntimeObserver {
   void on_timer_delay(Duration late) override {
     longest_timer_delay_ = std::max(longest_timer_delay_, late);
   }
+  Duration pause_after_transfer(std::uint64_t bytes) override {
+    return static_cast<Duration::rep>(bytes) * pause_per_byte;
+  }
 
   Options core_;
   simenv::Registers::Persistence persistence_;
@@ -279,7 +282,8 @@ class SimulatedNodes : public ::testing::Test, private RuntimeObserver {
   Instant looked_;
 
  protected:
-  simenv::World world{7};  // destroyed first, because its nodes use the other members
+  Duration pause_per_byte{0};  // of the transfers of snapshots and old entries
+  simenv::World world{7};      // destroyed first, because its nodes use the other members
 };
 
 }  // namespace quorate::testing

@@ -1,0 +1,55 @@
+// TransferRate: decides how fast this member sends snapshots, old log entries and backups.
+//
+// These transfers share the disk, the network and the processors with the clients' writes. So the
+// rate follows the latency of the writes: the longer they take, the slower the transfers become.
+// Without recent writes, there is no limit. This also holds if the writes cannot be committed
+// before a transfer is complete (ADR 41).
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <span>
+
+#include "quorate/raft/entry.h"
+#include "quorate/time.h"
+
+namespace quorate::server {
+
+class TransferRate {
+ public:
+  // A write competes with about this many bytes of transfers.
+  static constexpr std::uint64_t kBytesPerWrite = std::uint64_t{512} << 10U;
+  // The rate is never lower than this many bytes per second, so every transfer ends.
+  static constexpr std::uint64_t kMinRate = std::uint64_t{8} << 20U;
+  // Nor is it lower than this multiple of the log's growth, so every member catches up.
+  static constexpr std::uint64_t kLeadOverLog = 2;
+  // A measurement limits the rate for this time.
+  static constexpr Duration kValidity = std::chrono::seconds{1};
+
+  // ---- Only on the event loop
+
+  // A leader measures its entries, because the clients may send their writes to other members.
+  void on_leader_entries(std::span<const raft::Entry> entries, Instant now);
+  void on_applied(Index applied, Instant now);
+  // A follower measures the writes of its own clients.
+  void on_forwarded_write(Duration latency, Instant now) { set_rate(latency, 0, now); }
+
+  // Returns for how long a sender must pause after it has sent `bytes`. Thread-safe.
+  [[nodiscard]] Duration pause_after(std::uint64_t bytes, Instant now) const;
+
+ private:
+  struct MeasuredEntry {
+    Index index;
+    Instant appended;
+    std::uint64_t log_growth = 0;  // in bytes, since then
+  };
+  void set_rate(Duration latency, std::uint64_t log_growth, Instant now);
+
+  std::optional<MeasuredEntry> measured_;
+  std::atomic<std::uint64_t> bytes_per_second_{kMinRate};
+  std::atomic<Instant> valid_until_{Instant::min()};
+};
+
+}  // namespace quorate::server
