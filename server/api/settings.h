@@ -41,6 +41,7 @@ struct LongReadLimits {
   Duration stall = std::chrono::minutes{1};
   // The values of one piece stay in the processor's cache until they are encoded.
   std::size_t piece_bytes = std::size_t{512} << 10U;
+  std::size_t short_readers = 16;  // how many short reads can wait for the disk at the same time
 };
 
 // For KV.RangeStream.
@@ -94,6 +95,7 @@ struct WatchLimits {
   std::size_t round_watches = 64;
   std::size_t round_bytes = std::size_t{4} << 20U;
   kv::PreviousBudget previous = {};
+  std::size_t previous_readers = 16;  // how many batches can wait for the disk at the same time
   RecentValueLimits recent_values = {};
   // The size of the recent batches that the hub keeps. Watches read a larger batch as history, so
   // that the event loop does not encode it.
@@ -104,6 +106,7 @@ struct WatchLimits {
 
   // ---- The most work in one turn of the hub. Other work can run between two turns.
   std::size_t watches_per_turn = 1'000;        // or requests
+  std::size_t waiting_tasks_per_turn = 16;     // in addition to those that have just arrived
   std::size_t comparisons_per_turn = 100'000;  // of a batch's events with watches
   std::size_t encoded_bytes_per_turn = std::size_t{1} << 20U;
   Duration catch_up_per_turn = std::chrono::milliseconds{1};  // for watches that are behind

@@ -21,11 +21,29 @@
 
 namespace quorate::server {
 
+// An engine whose values can be missing from the cache. The test then fails if the applier, which
+// reads the engine itself and not a view, waits for one of them.
+class ColdEngine final : public kv::MemoryEngine {
+ public:
+  ColdEngine(kv::ImageFiles files, const bool& is_cold)
+      : MemoryEngine(std::move(files), "image"), is_cold_(is_cold) {}
+
+  [[nodiscard]] Result<std::optional<Bytes>> get(std::string_view key) const override {
+    EXPECT_FALSE(is_cold_) << "the applier has waited for the disk";
+    return MemoryEngine::get(key);
+  }
+  [[nodiscard]] std::optional<Bytes> get_cached(std::string_view key) const override {
+    return is_cold_ ? std::nullopt : MemoryEngine::get_cached(key);
+  }
+
+ private:
+  const bool& is_cold_;
+};
+
 class MemoryBackend final : public Backend {
  public:
   MemoryBackend()
-      : store_(std::make_unique<kv::MemoryEngine>(kv::ImageFiles{fail_to_write, {}}, "image"),
-               &feed_) {
+      : store_(std::make_unique<ColdEngine>(kv::ImageFiles{fail_to_write, {}}, is_cold_), &feed_) {
     EXPECT_TRUE(store_.keys().revision() > 0);
   }
 
@@ -44,6 +62,10 @@ class MemoryBackend final : public Backend {
   }
   // From now on, the store fails as it does after a failed sync.
   void break_disk() { EXPECT_FALSE(store_.flush().has_value()); }
+  // Sets whether the values are missing from the cache.
+  void set_cold(bool is_cold) { is_cold_ = is_cold; }
+  // From now on, backups must pause for this time after each step.
+  void slow_transfers(Duration pause) { transfer_pause_ = pause; }
   // Returns why the store has failed.
   [[nodiscard]] const std::string& failure() const { return failure_; }
   [[nodiscard]] int proposals() const { return proposals_; }
@@ -111,6 +133,9 @@ class MemoryBackend final : public Backend {
   }
   void confirm_lease(std::int64_t /*id*/, std::function<void(bool)> confirmed) override {
     confirmed(!fault_);
+  }
+  [[nodiscard]] Duration pause_after_transfer(std::uint64_t /*bytes*/) override {
+    return transfer_pause_;
   }
   rpc::Status report_store_failure(const Error& why) override {
     failure_ = why.message;
@@ -248,6 +273,8 @@ class MemoryBackend final : public Backend {
   }
 
   BatchListener feed_;
+  bool is_cold_ = false;
+  Duration transfer_pause_{0};
   kv::Store store_;
   OutcomeTaker outcomes_;
   std::string failure_;

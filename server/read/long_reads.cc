@@ -19,6 +19,41 @@ constexpr Duration kOverdueCheckInterval = std::chrono::seconds{1};
 LongReads::LongReads(env::Env& env, ServiceContext& context)
     : env_(env), context_(context), actor_(env.start_long_actor("reads", [this] { turn(); })) {}
 
+void LongReads::end_actor() {
+  short_readers_.end();
+  actor_->end();
+}
+
+void LongReads::add(LongRead read) {
+  if (!is_short(read.outcome)) {
+    mailbox_.put(std::move(read), *actor_);
+    return;
+  }
+  short_readers_.run([this, read = std::move(read)]() mutable {
+    if (read.reply.over() || !read.reply.has_room()) {
+      mailbox_.put(std::move(read), *actor_);
+    } else if (find_keys(read)) {
+      BytesBuilder buffer{max_encoded_size(read.outcome.response)};
+      answer(read, buffer);
+    }
+  });
+}
+
+// Returns whether the unread pairs would fit into the applier's budget, or are only one pair.
+bool LongReads::is_short(const kv::StoreOutcome& outcome) const {
+  std::size_t pairs = 0;
+  for (const kv::RangeReader* reader : kv::unread_ranges(outcome.response)) {
+    if (!reader->has_found_all()) {
+      return false;
+    }
+    pairs += reader->unread_pairs();
+  }
+  const kv::ReadBudget& budget = context_.settings.store.read_budget;
+  const std::size_t bytes = max_encoded_size(outcome.response);
+  return pairs > 0 && bytes <= limits_.small_response &&
+         (pairs == 1 || (pairs <= budget.values && bytes <= budget.bytes));
+}
+
 void LongReads::turn() {
   std::vector<LongRead> incoming;
   mailbox_.take(incoming);
@@ -174,16 +209,10 @@ bool LongReads::exceeds_max_memory(std::size_t bytes) const {
   return !overdue_.empty() && bytes > limits_.max_memory;
 }
 
-void LongReads::respond(const LongRead& read) {
+// Reads the unread pairs, and ends the call. Requires: `buffer` has room for the response.
+void LongReads::answer(const LongRead& read, BytesBuilder& buffer) const {
   pb::ResponseHeader header;
   context_.fill(header, read.outcome.revision);
-  const std::size_t capacity = max_encoded_size(read.outcome.response);
-  if (capacity > limits_.small_response && exceeds_max_memory(capacity)) {
-    // "Too many requests" would tell the client that its write was not executed.
-    read.reply.finish(status_of(read.repeat ? fault::kTooManyRequests : fault::kTimedOut));
-    return;
-  }
-  BytesBuilder buffer{capacity};
   if (const auto encoded = encode_read(header, read.outcome, limits_.piece_bytes, buffer);
       !encoded) {
     read.reply.finish(context_.backend.report_store_failure(encoded.error()));
@@ -192,6 +221,18 @@ void LongReads::respond(const LongRead& read) {
   read.on_read();
   read.reply.send(buffer.take());
   read.reply.finish({});
+}
+
+// Answers the call, and counts the memory of a large response.
+void LongReads::respond(const LongRead& read) {
+  const std::size_t capacity = max_encoded_size(read.outcome.response);
+  if (capacity > limits_.small_response && exceeds_max_memory(capacity)) {
+    // "Too many requests" would tell the client that its write was not executed.
+    read.reply.finish(status_of(read.repeat ? fault::kTooManyRequests : fault::kTimedOut));
+    return;
+  }
+  BytesBuilder buffer{capacity};
+  answer(read, buffer);
   if (capacity > limits_.small_response) {
     sent_.push_back({std::move(buffer), capacity, env_.now() + limits_.time_to_send});
   }

@@ -3,6 +3,9 @@
 // The index shows the size of a response before any value is read. If the large responses that
 // clients are still receiving leave no room for it, the read waits. Small responses, such as counts
 // and pages, do not wait for memory.
+//
+// The applier also passes on short reads whose values are not cached. They spend their time waiting
+// for the disk, so a pool of threads answers several of them at a time, beside the long ones.
 #pragma once
 
 #include <cstddef>
@@ -13,6 +16,7 @@
 
 #include "env/env.h"
 #include "env/mailbox.h"
+#include "runtime/workers/actor_pool.h"
 #include "server/calls/service_context.h"
 #include "server/store/response.h"
 
@@ -33,9 +37,9 @@ class LongReads {
   LongReads(const LongReads&) = delete;
   LongReads& operator=(const LongReads&) = delete;
 
-  void end_actor() { actor_->end(); }
+  void end_actor();
   // Reads the rest of the response, and answers the call. Thread-safe.
-  void add(LongRead read) { mailbox_.put(std::move(read), *actor_); }
+  void add(LongRead read);
 
  private:
   // A large response that the client is receiving.
@@ -57,12 +61,17 @@ class LongReads {
     Instant deadline;
   };
 
+  // ---- These functions are thread-safe
+  [[nodiscard]] bool is_short(const kv::StoreOutcome& outcome) const;
+  [[nodiscard]] bool find_keys(const LongRead& read) const;
+  void answer(const LongRead& read, BytesBuilder& buffer) const;
+
+  // ---- Only for the actor
   void turn();
   [[nodiscard]] bool client_is_ready(const LongRead& read);
   void check_stalled();
   void compare_some();
   void begin(LongRead read);
-  [[nodiscard]] bool find_keys(const LongRead& read) const;
   [[nodiscard]] bool has_memory_for(std::size_t bytes) const;
   [[nodiscard]] bool exceeds_max_memory(std::size_t bytes) const;
   void respond(const LongRead& read);
@@ -80,6 +89,7 @@ class LongReads {
   std::vector<SentResponse> sent_;
   std::vector<SentResponse> overdue_;  // these no longer delay other responses
   std::size_t freed_bytes_ = 0;        // that the allocator may still hold
+  ActorPool short_readers_{env_, "short reads", limits_.short_readers};
   std::unique_ptr<env::Actor> actor_;
 };
 

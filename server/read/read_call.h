@@ -1,5 +1,5 @@
 // Answers ranges, and transactions that change nothing. They are not written to the log. The
-// applier answers a short one itself, and passes a longer one to LongReads.
+// applier answers a short one itself if its values are cached, and passes all others to LongReads.
 #pragma once
 
 #include <memory>

@@ -268,6 +268,7 @@ TEST_F(KvServiceTest, ALongRangeIsNotReadIfTheClientHasLeft) {
   const auto handler = with_worker.find("/etcdserverpb.KV/Range")->begin(held);
   handler->on_message(rpc::encode(request).text());
   held.hang_up();
+  env.run_helpers();
   env.turn();
   EXPECT_FALSE(held.is_finished());
 }
@@ -333,6 +334,80 @@ TEST_F(KvServiceTest, TheWorkerCountsALongRange) {
 }
 
 // The memory for responses is enough for one value of the key `large`, and one read may wait.
+class ColdReads : public KvServiceTest {
+ protected:
+  ColdReads() {
+    add_kv_service(with_worker, context, worker);
+    put("a", "old a");
+    put("b", "old b");
+    backend.set_cold(true);
+  }
+  template <class Request>
+  std::unique_ptr<TestCall> begin(const std::string& method, const Request& request) {
+    auto call = std::make_unique<TestCall>("");
+    with_worker.find("/etcdserverpb.KV/" + method)
+        ->begin(*call)
+        ->on_message(rpc::encode(request).text());
+    EXPECT_FALSE(call->is_finished());
+    return call;
+  }
+  std::unique_ptr<TestCall> begin_get(const std::string& key) {
+    pb::RangeRequest request;
+    request.set_key(key);
+    return begin("Range", request);
+  }
+
+  SteppedEnv env;
+  LongReads worker{env, context};
+  rpc::Router with_worker;
+};
+
+TEST_F(ColdReads, RunSideBySideAndReturnTheValuesOfTheirRevision) {
+  const auto first = begin_get("a");
+  const auto second = begin_get("b");
+  ASSERT_TRUE(put("a", "new a").status.ok());
+  propose(kv::CompactRequest{backend.store().keys().revision()});
+  ASSERT_TRUE(backend.store().clean(100).has_value());
+  EXPECT_EQ(env.run_helpers(), 2) << "each read has its own actor, which is not that of long reads";
+  const auto found = first->answered<pb::RangeResponse>().response;
+  ASSERT_EQ(found.kvs_size(), 1);
+  EXPECT_EQ(found.kvs(0).value(), "old a");
+  EXPECT_EQ(found.count(), 1);
+  EXPECT_EQ(found.header().revision(), 3);
+  EXPECT_EQ(second->answered<pb::RangeResponse>().response.kvs(0).value(), "old b");
+}
+
+TEST_F(ColdReads, OfAPreviousValueDelayOnlyTheResponseOfTheirOwnWrite) {
+  pb::PutRequest request;
+  request.set_key("a");
+  request.set_prev_kv(true);
+  const auto write = begin("Put", request);
+  EXPECT_EQ(put("a", "later").response.header().revision(), 5);
+  env.run_helpers();
+  EXPECT_EQ(write->answered<pb::PutResponse>().response.prev_kv().value(), "old a");
+}
+
+TEST_F(ColdReads, OfComparedValuesAreLeftToTheWorkerIfTheTransactionOnlyReads) {
+  pb::TxnRequest request;
+  pb::Compare& compare = *request.add_compare();
+  compare.set_key("a");
+  compare.set_target(pb::Compare::VALUE);
+  compare.set_value("old a");
+  const auto txn = begin("Txn", request);
+  ASSERT_TRUE(put("a", "new a").status.ok());
+  for (int turns = 0; turns < 10; ++turns) {
+    env.turn();
+  }
+  EXPECT_TRUE(txn->answered<pb::TxnResponse>().response.succeeded());
+}
+
+TEST_F(ColdReads, WaitUntilTheClientHasRoom) {
+  const auto read = begin_get("a");
+  read->crowd();
+  env.run_helpers();
+  EXPECT_FALSE(read->is_finished());
+}
+
 class LargeResponses : public KvServiceTest {
  protected:
   LargeResponses() {
@@ -351,6 +426,7 @@ class LargeResponses : public KvServiceTest {
     }
     auto call = std::make_unique<TestCall>("");
     limited.find("/etcdserverpb.KV/Txn")->begin(*call)->on_message(rpc::encode(request).text());
+    env.run_helpers();
     env.turn();
     return call;
   }
@@ -417,6 +493,7 @@ TEST_F(LargeResponses, ToAWriteWaitForTheirClientButNotForever) {
   for (TestCall* call : {&slow, &stalled}) {
     call->crowd();
     limited.find("/etcdserverpb.KV/Put")->begin(*call)->on_message(rpc::encode(request).text());
+    env.run_helpers();
     env.turn();
     EXPECT_FALSE(call->is_finished());
   }

@@ -137,7 +137,7 @@ void Services::end() {
 }
 
 // Passes the changes of a batch to the services. The applier calls the watch hub directly, because
-// the hub may read previous values from the store, and also the cache for renewals. All other
+// the hub adds previous values from the store, and also the cache for renewals. All other
 // services receive the changes on the event loop. If a snapshot has replaced the store, `applied`
 // does not list the leases, so opened() reads them.
 void Services::applied(kv::AppliedBatch& applied) {

@@ -125,6 +125,25 @@ TEST_F(SnapshotServiceTest, ACompactionDoesNotChangeTheSnapshotOfASlowClient) {
   EXPECT_TRUE(last.blob() == digest);
 }
 
+TEST_F(SnapshotServiceTest, PausesForTheWritesOfClientsButDoesNotStaySilentForLong) {
+  for (int i = 0; i < 5; ++i) {
+    put("k" + std::to_string(i), std::size_t{1} << 20U);
+  }
+  backend.slow_transfers(std::chrono::hours{1});
+  TestCall call{{}};
+  const auto handler = router.find("/etcdserverpb.Maintenance/Snapshot")->begin(call);
+  handler->on_message("");
+  wait(context.settings.backups.silence);
+  EXPECT_TRUE(call.sent().empty());
+  wait(Duration{0});
+  EXPECT_FALSE(call.sent().empty());
+  EXPECT_FALSE(call.is_finished());
+  for (int pauses = 0; pauses < 10; ++pauses) {
+    wait(std::chrono::hours{1});
+  }
+  EXPECT_TRUE(call.answered<pb::SnapshotResponse>().status.ok());
+}
+
 TEST_F(SnapshotServiceTest, AStalledStreamEndsAfterAMinute) {
   put("large", std::size_t{2} << 20U);
   TestCall call{""};

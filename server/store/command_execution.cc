@@ -106,12 +106,6 @@ Result<RangeResponse> OperationExecutor::range(const RangeRequest& request) {
 Result<RangeResponse> OperationExecutor::read(const RangeRequest& request, ReadBudget& budget) {
   const ReadBudget before = budget;
   auto response = RangeReader::begin(keys_, request, {begun_at_ + 1, changes_}, budget);
-  if (!response && &budget == &budget_) {
-    // The effect of the command does not depend on this range. If it stays unread, a damaged table
-    // fails only the response, and not the whole store.
-    ReadBudget none = kNoBudget;
-    response = RangeReader::begin(keys_, request, {begun_at_ + 1, changes_}, none);
-  }
   keys_.tally().batch_memory += sizeof(RangeReader) + (before.bytes - budget.bytes) +
                                 (before.keys - budget.keys) * sizeof(KeyValue);
   return response;

@@ -78,6 +78,12 @@ Error missing_change(Revision revision) {
                   describe(revision)));
 }
 
+Result<KeyValue> pair_in(const Bytes& record, Revision revision) {
+  const auto change = decode_change(record.text());
+  QUORATE_RETURN_IF_ERROR(change);
+  return key_value_of(record, *change, revision);
+}
+
 }  // namespace
 
 Result<void> Keyspace::load(Leases& leases) {
@@ -161,12 +167,26 @@ Result<Bytes> Keyspace::record(Revision revision) const {
   return read_record(engine_, revision);
 }
 
+std::optional<Bytes> Keyspace::cached_record(Revision revision) const {
+  if (const Bytes* record = pending_.find(revision)) {
+    return *record;
+  }
+  return engine_.get_cached(change_key(revision));
+}
+
 Result<KeyValue> Keyspace::pair(Revision revision) const {
-  auto found = record(revision);
+  const auto found = record(revision);
   QUORATE_RETURN_IF_ERROR(found);
-  const auto change = decode_change(found->text());
-  QUORATE_RETURN_IF_ERROR(change);
-  return key_value_of(*found, *change, revision);
+  return pair_in(*found, revision);
+}
+
+std::optional<KeyValue> Keyspace::cached_pair(Revision revision) const {
+  const auto found = cached_record(revision);
+  if (!found) {
+    return std::nullopt;
+  }
+  auto decoded = pair_in(*found, revision);
+  return decoded ? std::optional{std::move(*decoded)} : std::nullopt;
 }
 
 StoreRefusal Keyspace::compact(std::int64_t revision) {

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -121,8 +122,12 @@ class Keyspace {
   // Returns the record of a change. Fails if the storage engine does not contain it. Requires: the
   // index contains the change.
   [[nodiscard]] Result<Bytes> record(Revision revision) const;
+  // Does the same, but returns nullopt instead of failing or waiting for the disk.
+  [[nodiscard]] std::optional<Bytes> cached_record(Revision revision) const;
   // Returns the key-value pair that the put with this revision has stored.
   [[nodiscard]] Result<KeyValue> pair(Revision revision) const;
+  // Does the same, but returns nullopt instead of failing or waiting for the disk.
+  [[nodiscard]] std::optional<KeyValue> cached_pair(Revision revision) const;
 
   StoreRefusal compact(std::int64_t revision);
 

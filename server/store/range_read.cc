@@ -81,15 +81,35 @@ void keep_limit(List& list, std::int64_t limit) {
 
 // Reads records on the applier, which also sees the changes of the current batch.
 Result<std::vector<Bytes>> current_records(const Keyspace& keys,
-                                           std::span<const Revision> revisions) {
+                                           std::span<const Revision> revisions,
+                                           bool waits_for_disk) {
   std::vector<Bytes> records;
   records.reserve(revisions.size());
   for (const Revision revision : revisions) {
+    if (auto cached = keys.cached_record(revision)) {
+      records.push_back(std::move(*cached));
+      continue;
+    }
+    if (!waits_for_disk) {
+      return Error{ErrorCode::kIo, "not cached"};
+    }
     auto record = keys.record(revision);
     QUORATE_RETURN_IF_ERROR(record);
     records.push_back(std::move(*record));
   }
   return records;
+}
+
+// Reads records from a view. A single one enters the engine's cache, because clients often read the
+// same key again. The values of a list would only displace others.
+Result<std::vector<Bytes>> stored_records(const EngineReader& engine,
+                                          std::span<const Revision> revisions) {
+  if (revisions.size() != 1) {
+    return read_records(engine, revisions);
+  }
+  return read_record(engine, revisions.front()).transform([](const Bytes& record) {
+    return std::vector{record};
+  });
 }
 
 void collect_readers(const auto& response, std::vector<RangeReader*>& readers) {
@@ -144,18 +164,26 @@ Result<RangeResponse> RangeReader::begin(const Keyspace& keys, const RangeReques
     response.unread->known_count_ = reader.known_count_;
     return response;
   }
-  if (!reader.charge(budget)) {
-    reader.pin_ = keys.pin();
-    response.unread = std::make_shared<RangeReader>(std::move(reader));
-    return response;
+  if (reader.charge(budget)) {
+    const std::size_t all_bytes = reader.unread_bytes_;
+    const auto read_records = [&](std::span<const Revision> revisions) {
+      return current_records(keys, revisions, budget.waits_for_disk);
+    };
+    auto pairs = reader.read_with(read_records, SIZE_MAX);
+    if (pairs || budget.waits_for_disk) {
+      QUORATE_RETURN_IF_ERROR(pairs);
+      response.kvs = std::move(*pairs);
+      response.more = reader.more();
+      response.count = reader.count();
+      return response;
+    }
+    // A value is not cached, or damaged. Another thread reads all values again. So a damaged table
+    // fails only this response, and not the command to which it belongs.
+    reader.next_ = 0;
+    reader.unread_bytes_ = all_bytes;
   }
-  auto pairs = reader.read_with(
-      [&keys](std::span<const Revision> revisions) { return current_records(keys, revisions); },
-      SIZE_MAX);
-  QUORATE_RETURN_IF_ERROR(pairs);
-  response.kvs = std::move(*pairs);
-  response.more = reader.more();
-  response.count = reader.count();
+  reader.pin_ = keys.pin();
+  response.unread = std::make_shared<RangeReader>(std::move(reader));
   return response;
 }
 
@@ -263,7 +291,7 @@ void RangeReader::finish_finding() {
 
 Result<std::vector<KeyValue>> RangeReader::read(const EngineReader& engine, std::size_t max_bytes) {
   return read_with(
-      [&engine](std::span<const Revision> revisions) { return read_records(engine, revisions); },
+      [&engine](std::span<const Revision> revisions) { return stored_records(engine, revisions); },
       max_bytes);
 }
 

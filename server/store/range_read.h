@@ -3,8 +3,8 @@
 //     find()   walks the index: counts, filters, sorts and limits the keys
 //     read()   gets the values of these keys from the storage engine
 //
-// The applier does both steps if the range is small. Otherwise it only creates a RangeReader, and
-// another thread continues with it, so that writes do not wait.
+// The applier does both steps if the range is small, and its values are cached. Otherwise it only
+// creates a RangeReader, and another thread continues with it, so that writes do not wait.
 #pragma once
 
 #include <cstddef>

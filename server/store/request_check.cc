@@ -223,6 +223,18 @@ class WorkMeter {
   bool count_value(const IndexedKey& key) {
     return spend(budget_.values, 1) && spend(budget_.bytes, key.newest().record_size);
   }
+  // Counts and reads the current pair of a key. Returns an empty pair if the budget is exceeded.
+  Result<KeyValue> read_pair(const IndexedKey& key) {
+    if (!count_value(key)) {
+      return KeyValue{};
+    }
+    if (budget_.waits_for_disk) {
+      return keys_.pair(key.newest().revision());
+    }
+    auto cached = keys_.cached_pair(key.newest().revision());
+    is_exceeded_ = !cached;
+    return std::move(cached).value_or(KeyValue{});
+  }
 
  private:
   bool spend(std::size_t& left, std::size_t amount) {
@@ -249,10 +261,9 @@ Result<bool> is_true(const Keyspace& keys, const Compare& compare, WorkMeter& wo
     if (compare.target != CompareTarget::kValue) {
       held =
           holds_for(compare, {{}, info.create_revision, info.main, info.version, {}, key.lease()});
-    } else if (work.count_value(key)) {
-      held = keys.pair(info.revision()).transform([&](const KeyValue& pair) {
-        return holds_for(compare, pair);
-      });
+    } else {
+      held = work.read_pair(key).transform(
+          [&](const KeyValue& pair) { return holds_for(compare, pair); });
     }
     return held.has_value() && held.value();
   });

@@ -41,7 +41,7 @@ using TxnPath = std::vector<bool>;
 // on every member. The limit decides whether a command has an effect, so a change of it needs a new
 // version of commands.
 inline constexpr ReadBudget kTxnWorkLimit{
-    .keys = 1'000'000, .values = 10'000, .bytes = std::size_t{32} << 20U};
+    .keys = 1'000'000, .values = 10'000, .bytes = std::size_t{32} << 20U, .waits_for_disk = true};
 
 bool key_exists(const Keyspace& keys, std::string_view key);
 // Returns whether a comparison is true for one pair of its range, or for a range without keys.

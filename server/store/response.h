@@ -37,8 +37,8 @@ struct RangeResponse {
   std::vector<KeyValue> kvs;
   bool more = false;       // the limit has cut off some pairs
   std::int64_t count = 0;  // number of all keys in the range, ignoring limit and filters
-  // Set if the range is so large that other commands would have to wait. Then another thread gets
-  // `kvs`, `more` and `count` from this reader (range_read.h).
+  // Set if other commands would have to wait for the range, because it is large or not cached. Then
+  // another thread gets `kvs`, `more` and `count` from this reader (range_read.h).
   std::shared_ptr<RangeReader> unread = nullptr;
   friend bool operator==(const RangeResponse&, const RangeResponse&) = default;
 };

@@ -38,7 +38,8 @@ class EngineReader {
 
   // Returns nullopt if the key does not exist.
   [[nodiscard]] virtual Result<std::optional<Bytes>> get(std::string_view key) const = 0;
-  // Does the same as get() for each key. The values displace nothing from the engine's cache.
+  // Does the same as get() for each key, but lets the disk read several values at a time. The
+  // values displace nothing from the engine's cache.
   [[nodiscard]] virtual Result<std::vector<std::optional<Bytes>>> get_many(
       std::span<const std::string> keys) const {
     std::vector<std::optional<Bytes>> values;
@@ -79,6 +80,12 @@ class StorageEngine : public EngineReader {
  public:
   // Loads the existing data, if there is any. Requires: this is the first call.
   virtual Result<void> open() = 0;
+
+  // Returns the value if it is in memory, or in the page cache. Returns nullopt instead of waiting
+  // for the disk, and also if the key does not exist or cannot be read.
+  [[nodiscard]] virtual std::optional<Bytes> get_cached(std::string_view key) const {
+    return get(key).value_or(std::nullopt);
+  }
 
   virtual Result<void> write(const EngineBatch& batch) = 0;
   // Returns a view of the current content, which later writes do not change. While the view exists,

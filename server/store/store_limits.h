@@ -12,9 +12,10 @@ struct ReadBudget {
   std::size_t keys = 1000;  // examined in the index
   std::size_t values = 64;
   std::size_t bytes = std::size_t{256} << 10U;
+  bool waits_for_disk = false;  // if false, a value that is not cached exceeds the budget
 };
 inline constexpr ReadBudget kNoBudget{0, 0, 0};
-inline constexpr ReadBudget kUnlimitedBudget{SIZE_MAX, SIZE_MAX, SIZE_MAX};
+inline constexpr ReadBudget kUnlimitedBudget{SIZE_MAX, SIZE_MAX, SIZE_MAX, true};
 
 // How much another thread reads while it has locked the index once.
 struct ReadSlice {

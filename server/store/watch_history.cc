@@ -174,7 +174,7 @@ Result<std::size_t> read_previous(const EngineReader& engine, std::int64_t compa
     std::vector<Revision> revisions;
     for (; next < events.size() && revisions.size() < budget.records_per_read; ++next) {
       ChangeEvent& event = events[next];
-      if (!event.previous && event.previous_revision.main != 0 && event.revision.main > compacted) {
+      if (lacks_previous(event, compacted)) {
         replacing.push_back(&event);
         revisions.push_back(event.previous_revision);
       }

@@ -59,6 +59,11 @@ Result<void> visit_events(const StoreView& view, const HistoryRequest& request,
                           const HistoryChunk& chunk,
                           absl::FunctionRef<bool(const ChangeEvent&)> visit);
 
+// Returns whether the event has replaced a pair that is not compacted, but lacks this pair.
+inline bool lacks_previous(const ChangeEvent& event, std::int64_t compacted) {
+  return !event.previous && event.previous_revision.main != 0 && event.revision.main > compacted;
+}
+
 // Sets `previous` of each event to the key-value pair before it, unless it is set already or that
 // pair is compacted. `compacted` is the compacted revision of the store. Stops soon after it has
 // spent the budget, and returns the number of events that are complete.

@@ -1,19 +1,44 @@
 #include "server/watch/event_feed.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "base/assert.h"
 #include "server/store/store.h"
-#include "server/store/watch_history.h"
 
 namespace quorate::server {
 namespace {
 
-// Returns the approximate size of an event in memory.
-std::size_t memory_of(const kv::ChangeEvent& event) {
-  const std::size_t before = event.previous ? event.previous->value.size() : 0;
-  return sizeof(event) + event.kv.key.size() + event.kv.value.size() + before;
+// Returns the approximate size of events in memory.
+std::size_t memory_of(std::span<const kv::ChangeEvent> events) {
+  std::size_t bytes = events.size_bytes();
+  for (const kv::ChangeEvent& event : events) {
+    bytes += event.kv.key.size() + event.kv.value.size();
+    bytes += event.previous ? event.previous->value.size() : 0;
+  }
+  return bytes;
+}
+
+// Adds previous values to the events, as far as the applier's budget for reads allows. Returns
+// false if some are still missing.
+bool add_cached_previous(const kv::Keyspace& keys, std::span<kv::ChangeEvent> events) {
+  const kv::ReadBudget& budget = keys.limits().read_budget;
+  std::size_t values = 0;
+  std::size_t bytes = 0;
+  for (kv::ChangeEvent& event : events) {
+    if (!kv::lacks_previous(event, keys.compacted())) {
+      continue;
+    }
+    if (++values <= budget.values && bytes < budget.bytes) {
+      event.previous = keys.cached_pair(event.previous_revision);
+    }
+    if (!event.previous) {
+      return false;
+    }
+    bytes += event.previous->value.size();
+  }
+  return true;
 }
 
 }  // namespace
@@ -50,18 +75,32 @@ std::optional<EventFeed::Item> EventFeed::take(kv::AppliedBatch& applied) {
   if (wants_previous) {
     QUORATE_ASSERT(store_ != nullptr);
     recent_values_.exchange(applied.events, applied.compacted, env_.now());
-    // If the values are too large for the applier, the watches that want them read the history.
-    const auto complete =
-        kv::read_previous(store_->engine(), applied.compacted, applied.events, limits_.previous);
-    batch.with_previous = complete && *complete == applied.events.size();
+    batch.with_previous = add_cached_previous(store_->keys(), applied.events);
+    if (!batch.with_previous) {
+      if (auto view = store_->view()) {
+        batch.view = std::move(*view);
+      }
+    }
   }
-  for (const kv::ChangeEvent& event : applied.events) {
-    batch.bytes += memory_of(event);
-  }
+  batch.bytes = memory_of(applied.events);
   batch.events = std::move(applied.events);
   pending_events_ += batch.events.size();
   pending_bytes_ += batch.bytes;
   return batch;
+}
+
+// If the values are too large or cannot be read, the watches that want them read the history.
+void EventFeed::read_previous(EventBatch& batch) {
+  QUORATE_ASSERT(batch.view.has_value());
+  const kv::StoreView view = *std::exchange(batch.view, std::nullopt);
+  if (pending_bytes_.load() - batch.bytes > limits_.max_pending_bytes) {
+    return;
+  }
+  const auto complete =
+      kv::read_previous(*view.engine, view.compacted, batch.events, limits_.previous);
+  batch.with_previous = complete && *complete == batch.events.size();
+  const std::size_t bytes = memory_of(batch.events);
+  pending_bytes_ += bytes - std::exchange(batch.bytes, bytes);
 }
 
 std::int64_t EventFeed::open() {

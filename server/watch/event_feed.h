@@ -2,7 +2,8 @@
 // the applier. The event loop controls it through a few atomic variables.
 //
 // The applier never waits for the event loop. If the loop cannot keep up, the feed skips batches,
-// and the watches read them from the history later.
+// and the watches read them from the history later. Nor does the applier wait for the disk: it
+// leaves previous values that are not cached to another thread.
 #pragma once
 
 #include <atomic>
@@ -15,6 +16,7 @@
 #include "env/env.h"
 #include "server/api/settings.h"
 #include "server/store/apply_listener.h"
+#include "server/store/watch_history.h"
 #include "server/watch/recent_values.h"
 
 namespace quorate::server {
@@ -27,6 +29,8 @@ struct EventBatch {
   bool replaced = false;  // a snapshot has replaced the store, so some changes are missing
   std::size_t bytes = 0;
   std::vector<kv::ChangeEvent> events;
+  // Set while previous values are missing, which EventFeed::read_previous() reads from this view.
+  std::optional<kv::StoreView> view;
 };
 // A batch without its events, because they are too many for the event loop.
 struct LargeBatch {
@@ -47,6 +51,8 @@ class EventFeed {
   void begin(kv::Store& store);
   // Takes the events of a batch. Returns nullopt if the event loop need not learn of the batch.
   std::optional<Item> take(kv::AppliedBatch& applied);
+  // Reads the missing previous values of a batch, and drops its view. Any thread may call this.
+  void read_previous(EventBatch& batch);
 
   // ---- The controls, which are thread-safe
 
@@ -56,6 +62,8 @@ class EventFeed {
   // Continues after SkippedBatches. Returns a revision after which the feed omits no batch.
   [[nodiscard]] std::int64_t resume();
   void set_previous_wanted(bool is_wanted) { is_previous_wanted_ = is_wanted; }
+  // Returns the last revision that the store has reported.
+  [[nodiscard]] std::int64_t revision() const { return revision_.load(); }
   // Stops counting the events of a batch as pending.
   void acknowledge(const EventBatch& batch);
   [[nodiscard]] std::uint64_t pending_events() const { return pending_events_.load(); }

@@ -321,6 +321,7 @@ class LargeRevisionTest : public WatchWakesTest {
     env.turn();
     env.turn();
     propose(kv::DeleteRangeRequest{.key = "a", .range_end = "b"});
+    env.run_helpers();
     env.turn();
     EXPECT_EQ(hub.sizes().events, 0U) << "the event loop has encoded the events";
     env.turn();
@@ -332,6 +333,7 @@ class LargeRevisionTest : public WatchWakesTest {
 
 TEST_F(LargeRevisionTest, IsReadInPiecesAndSentInOneResponse) {
   context.settings.watches.previous = {.bytes = 3000, .records_per_read = 3};
+  backend.set_cold(true);
   delete_under_watch();
   const pb::WatchResponse response = last_of(client);
   ASSERT_EQ(response.events_size(), 10);

@@ -1,6 +1,7 @@
 #include "server/watch/watch_hub.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/assert.h"
@@ -25,9 +26,16 @@ WatchHub::WatchHub(env::Env& env, ServiceContext& context, env::Worker& reader)
   actor_ = env_.start_actor("watches", [this] { work(); });
 }
 
-WatchHub::~WatchHub() { actor_->end(); }
+WatchHub::~WatchHub() { end_actor(); }
 
-void WatchHub::post(Task task) { mailbox_.put(std::move(task), *actor_); }
+void WatchHub::end_actor() {
+  previous_readers_.end();
+  actor_->end();
+}
+
+void WatchHub::post(std::function<void()> task) {
+  mailbox_.put({std::move(task), nullptr}, *actor_);
+}
 
 WatchHub::Sizes WatchHub::sizes() const {
   QUORATE_ASSERT(env_.is_on_loop());
@@ -42,11 +50,9 @@ WatchHub::Sizes WatchHub::sizes() const {
 // ---- A turn
 
 void WatchHub::work() {
-  mailbox_.take(tasks_);
-  for (const Task& task : tasks_) {
-    task();
+  if (run_tasks()) {
+    actor_->wake();
   }
-  tasks_.clear();
   if (!closed_streams_.empty() &&
       remove_stream(closed_streams_.front(), limits_.watches_per_turn)) {
     closed_streams_.pop_front();
@@ -68,6 +74,24 @@ void WatchHub::work() {
   }
 }
 
+// Runs the tasks up to the first one that is not ready. Many tasks can be waiting after a slow
+// read. Then the hub takes only a few of them in each turn, and this function returns true.
+bool WatchHub::run_tasks() {
+  mailbox_.take(arrived_);
+  std::size_t left = arrived_.size() + limits_.waiting_tasks_per_turn;
+  std::ranges::move(arrived_, std::back_inserter(tasks_));
+  arrived_.clear();
+  while (!tasks_.empty() && (!tasks_.front().is_ready || *tasks_.front().is_ready)) {
+    if (left-- == 0) {
+      return true;
+    }
+    const Task task = std::move(tasks_.front());
+    tasks_.pop_front();
+    task.run();
+  }
+  return false;
+}
+
 void WatchHub::check_invariants() {
   watches_.check_invariants();
   streams_.check_invariants();
@@ -81,9 +105,22 @@ void WatchHub::check_invariants() {
 // ---- Batches
 
 void WatchHub::applied(kv::AppliedBatch& applied) {
-  if (auto taken = feed_.take(applied)) {
-    post([this, item = std::move(*taken)]() mutable { on_feed(item); });
+  auto taken = feed_.take(applied);
+  if (!taken) {
+    return;
   }
+  if (const auto* batch = std::get_if<EventBatch>(&*taken); batch == nullptr || !batch->view) {
+    post([this, item = std::move(*taken)]() mutable { on_feed(item); });
+    return;
+  }
+  const auto item = std::make_shared<EventFeed::Item>(std::move(*taken));
+  const auto is_ready = std::make_shared<std::atomic<bool>>(false);
+  mailbox_.put({[this, item] { on_feed(*item); }, is_ready}, *actor_);
+  previous_readers_.run([this, item, is_ready] {
+    feed_.read_previous(std::get<EventBatch>(*item));
+    *is_ready = true;
+    actor_->wake();
+  });
 }
 
 void WatchHub::on_feed(EventFeed::Item& item) {

@@ -9,10 +9,14 @@
 // The three parts on the event loop share a WatchSet. Read watch_set.h first, which shows the
 // states of a watch.
 //
+// If previous values of a batch are not cached, a pool of threads reads them, for several batches
+// at a time. All later messages of other actors wait behind such a batch, so they keep their order.
+//
 // When the auth rules change, all watches pause until the hub has checked their permissions again.
 // So a client never receives changes that were made after it lost its read permission.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -23,6 +27,7 @@
 #include "env/env.h"
 #include "env/mailbox.h"
 #include "env/worker.h"
+#include "runtime/workers/actor_pool.h"
 #include "server/calls/service_context.h"
 #include "server/watch/early_requests.h"
 #include "server/watch/event_feed.h"
@@ -41,9 +46,9 @@ class WatchHub {
   WatchHub(const WatchHub&) = delete;
   WatchHub& operator=(const WatchHub&) = delete;
 
-  void end_actor() { actor_->end(); }
+  void end_actor();
 
-  // ---- Only from the applier. These functions use only the EventFeed and the mailbox.
+  // ---- Only from the applier. These functions use only the EventFeed, the pool and the mailbox.
 
   void begin(kv::Store& store) { feed_.begin(store); }
   void applied(kv::AppliedBatch& applied);
@@ -78,11 +83,15 @@ class WatchHub {
   // Records whether the store contains all changes from before the restart. The state is kReady
   // only when all early requests have been handled, so that no new request overtakes them.
   enum class StoreState : std::uint8_t { kUnknown, kChecking, kReady };
-  using Task = std::function<void()>;
+  struct Task {
+    std::function<void()> run;
+    std::shared_ptr<const std::atomic<bool>> is_ready;  // null if the task waits for nothing
+  };
 
   // Runs a task on the event loop, after those that were posted before. Thread-safe.
-  void post(Task task);
+  void post(std::function<void()> task);
   void work();
+  bool run_tasks();
   void check_invariants();
   void on_feed(EventFeed::Item& item);
   void enqueue(WatchStreams::Request request);
@@ -121,8 +130,10 @@ class WatchHub {
   Instant next_store_read_ = Instant::min();
 
   env::Mailbox<Task> mailbox_;
-  std::vector<Task> tasks_;
+  std::vector<Task> arrived_;
+  std::deque<Task> tasks_;
   std::unique_ptr<env::Actor> actor_;
+  ActorPool previous_readers_{env_, "previous", limits_.previous_readers};
 };
 
 }  // namespace quorate::server

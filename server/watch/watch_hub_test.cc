@@ -386,6 +386,82 @@ TEST_F(WatchHubTest, AWatchReceivesNoProgressBeforeItsStart) {
   EXPECT_EQ(stream.answer(2).header().revision(), 2);
 }
 
+class ColdPreviousValues : public WatchHubTest {
+ protected:
+  // Replaces the value of k twice. Only the first of the previous values is not cached.
+  ColdPreviousValues() {
+    propose(kv::PutRequest{"k", "1"});
+    backend.tell([this](kv::AppliedBatch& applied) { hub.applied(applied); });
+    hub.begin(backend.store());
+    stream.create("k", {}, 0, /*prev_kv=*/true);
+    settle();
+    backend.set_cold(true);
+    propose(kv::PutRequest{"k", "2"});
+    propose(kv::PutRequest{"k", "3"});
+  }
+  void finish_reads() {
+    env.run_helpers();
+    settle();
+  }
+
+  Stream stream{router, {}};
+};
+
+TEST_F(ColdPreviousValues, DelayLaterEventsButNoWritesAndSurviveACompaction) {
+  propose(kv::CompactRequest{4});
+  ASSERT_TRUE(backend.store().clean(100).has_value());
+  settle();
+  ASSERT_EQ(stream.call.sent().size(), 1U);
+  finish_reads();
+  ASSERT_EQ(stream.call.sent().size(), 3U);
+  EXPECT_EQ(stream.answer(1).events(0).prev_kv().value(), "1");
+  EXPECT_EQ(stream.answer(2).events(0).prev_kv().value(), "2");
+  EXPECT_EQ(hub.sizes().pending, 0U);
+}
+
+// Kubernetes waits for such a notification before it answers a list from its cache.
+TEST_F(ColdPreviousValues, DelayAProgressNotificationUntilItCoversAllAnsweredWrites) {
+  pb::WatchRequest request;
+  request.mutable_progress_request();
+  stream.handler->on_message(rpc::encode(request).text());
+  settle();
+  finish_reads();
+  ASSERT_EQ(stream.call.sent().size(), 4U);
+  EXPECT_EQ(stream.answer(3).events_size(), 0);
+  EXPECT_EQ(stream.answer(3).header().revision(), 4);
+}
+
+TEST_F(ColdPreviousValues, AreNotSkippedBecauseAnotherWatchStartsAtANewerRevision) {
+  Stream other{router, {}};
+  other.create("k");
+  settle();
+  finish_reads();
+  EXPECT_EQ(stream.call.sent().size(), 3U);
+  ASSERT_EQ(other.call.sent().size(), 1U);
+  EXPECT_EQ(other.answer(0).header().revision(), 4);
+}
+
+TEST_F(ColdPreviousValues, OfSeveralBatchesAreReadSideBySide) {
+  backend.set_cold(false);
+  const std::string large(10'000, 'v');
+  propose(kv::PutRequest{"k", large});
+  backend.set_cold(true);
+  propose(kv::PutRequest{"k", "4"});
+  EXPECT_EQ(env.run_helpers(), 2);
+}
+
+TEST_F(ColdPreviousValues, ReleaseTheWaitingBatchesOverSeveralTurns) {
+  for (int i = 0; i < 100; ++i) {
+    propose(kv::PutRequest{"k", "v"});
+  }
+  settle();
+  env.run_helpers();
+  env.turn();
+  EXPECT_EQ(stream.call.sent().size(), 1 + context.settings.watches.waiting_tasks_per_turn);
+  settle();
+  EXPECT_EQ(stream.call.sent().size(), 103U);
+}
+
 TEST_F(WatchHubTest, ALargeBatchForManyWatchesReachesEachOfThemOnce) {
   backend.tell([this](kv::AppliedBatch& applied) { hub.applied(applied); });
   constexpr std::size_t kWatches = 400;

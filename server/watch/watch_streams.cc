@@ -40,7 +40,7 @@ void WatchStreams::handle_request(Request& request) {
       cancel(watches_.at(watch->second), {});
     }
   } else if (request.message->has_progress_request()) {
-    stream.progress_wanted = true;
+    stream.progress_wanted = stream.progress_wanted.value_or(feed_.revision());
   }
 }
 
@@ -298,7 +298,7 @@ bool WatchStreams::may_report_progress(const Watch& watch) const {
 
 // Answers a progress request as soon as the response is correct for all watches of the stream.
 void WatchStreams::report_progress(Stream& stream) {
-  if (!stream.progress_wanted) {
+  if (!stream.progress_wanted || watches_.revision() < *stream.progress_wanted) {
     return;
   }
   // The request can wait for many turns, which must not all examine every watch.
@@ -312,7 +312,7 @@ void WatchStreams::report_progress(Stream& stream) {
       return;
     }
   }
-  stream.progress_wanted = false;
+  stream.progress_wanted.reset();
   stream.reply.send(rpc::encode(response_of(kNoWatch)));
 }
 

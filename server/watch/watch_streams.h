@@ -92,7 +92,8 @@ class WatchStreams {
     ClientIdentity identity;  // the user who created the newest accepted watch
     std::map<std::int64_t, WatchKey> watches;
     std::int64_t last_id = 0;
-    bool progress_wanted = false;
+    // Set while a progress request waits: the store's revision when the request arrived.
+    std::optional<std::int64_t> progress_wanted;
     WatchKey delays_progress = 0;  // the watch for which the progress request has last waited
     std::size_t refusals = 0;      // refused requests in `waiting_`
     bool was_cancelled = false;    // the client has canceled a watch

@@ -175,7 +175,8 @@ def test_a_loaded_cluster_has_no_data_race(quorate_lab, folder, monkeypatch, req
     monkeypatch.setenv("TMPDIR", str(disk))
     measure(quorate_lab, f"--servers {quorate_lab.parent}/tsan/quorate --nodes 500 --pods 3000 --pod-bytes 10000 --steps "
             "rate=25,seconds=5,steady,reads=10,old-watch,compact,count,pages=500,list,stream,hash,backup,join,stop-leader,"
-            "connections=50,watches=500,leases=100,expiry,restart,kill-leader,compact-every=2,saturate=50,stop-leader "
+            "connections=50,watches=500,leases=100,expiry,restart,kill-leader,compact-every=2,saturate=50,stop-leader,"
+            "64kb=20,1mb=10,saturate=20,reads=20 --large-mib 16 "  # the pools for cold values also read large ones
             + " ".join(f"--flag={flag}" for flag in flags))
     assert "installed a snapshot" in log.read_text()
 

@@ -1,10 +1,12 @@
-// An environment with one actor. The test advances the clock, and runs the actor with turn().
+// An environment in which the test advances the clock, and runs the actors. turn() runs the actor
+// that was started last. The earlier ones, such as those of a pool, run only in run_helpers().
 #pragma once
 
 #include <memory>
 #include <stdexcept>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "env/env.h"
 
@@ -17,10 +19,20 @@ class SteppedEnv final : public env::Env {
   [[nodiscard]] std::uint64_t random() override { return 4; }
   std::unique_ptr<env::Actor> start_actor(const std::string& /*name*/,
                                           env::Actor::Work work) override {
-    work_ = std::move(work);
-    return std::make_unique<SteppedActor>(wakes_, alarm_);
+    actors_.push_back(std::make_shared<ActorState>(ActorState{std::move(work)}));
+    return std::make_unique<SteppedActor>(actors_.back(), wakes_, alarm_);
   }
-  void turn() { work_(); }
+  void turn() { actors_.back()->work(); }
+  // Runs the other actors that were woken, until none is left. Returns the number of these calls.
+  int run_helpers() {
+    int calls = 0;
+    for (std::size_t i = 0; i + 1 < actors_.size(); ++i) {
+      for (; std::exchange(actors_[i]->is_woken, false); ++calls) {
+        actors_[i]->work();
+      }
+    }
+    return calls;
+  }
   void pass(Duration time) { now_ += time; }
   // From now on, each reading of the clock advances it by `step`.
   void set_clock_step(Duration step) { clock_step_ = step; }
@@ -30,9 +42,17 @@ class SteppedEnv final : public env::Env {
   [[nodiscard]] Instant alarm() const { return alarm_; }
 
  private:
+  struct ActorState {
+    env::Actor::Work work;
+    bool is_woken = false;
+  };
   struct SteppedActor final : env::Actor {
-    SteppedActor(int& wakes, Instant& next) : wakes(wakes), next(next) {}
-    void wake() override { ++wakes; }
+    SteppedActor(std::shared_ptr<ActorState> state, int& wakes, Instant& next)
+        : state(std::move(state)), wakes(wakes), next(next) {}
+    void wake() override {
+      state->is_woken = true;
+      ++wakes;
+    }
     void end(const Work& last) override {
       if (last) {
         last();
@@ -44,12 +64,13 @@ class SteppedEnv final : public env::Env {
                                                   Accept /*accept*/) override {
       return invalid("there is no network");
     }
+    std::shared_ptr<ActorState> state;
     int& wakes;
     Instant& next;
   };
   int wakes_ = 0;
   Instant alarm_ = kNever;
-  env::Actor::Work work_;
+  std::vector<std::shared_ptr<ActorState>> actors_;
   Duration clock_step_{0};
   Instant now_ = instant(1);
 };

@@ -55,6 +55,7 @@ void lower_read_limits(LimitLowering lower, server::ServiceSettings& limits) {
   limits.long_reads.time_to_send = std::chrono::milliseconds{100};
   lower.milliseconds(limits.long_reads.stall, 500, 3000);
   lower.bytes(limits.long_reads.piece_bytes);
+  lower.number(limits.long_reads.short_readers, 1, 3);
 
   lower.number(limits.range_streams.part_keys, 1, 8);
   lower.bytes(limits.range_streams.part_bytes);
@@ -86,6 +87,7 @@ void lower_watch_limits(LimitLowering lower, server::WatchLimits& limits) {
   lower.bytes(limits.round_bytes);
   lower.number(limits.previous.bytes, 1, 5000);  // each value counts as 1 KiB or more
   lower.number(limits.previous.records_per_read, 1, 4);
+  lower.number(limits.previous_readers, 1, 3);
   lower.milliseconds(limits.recent_values.age, 0, 1000);
   lower.number(limits.recent_values.bytes, 1, 5000);
   lower.bytes(limits.recent_values.value_bytes);
@@ -93,6 +95,7 @@ void lower_watch_limits(LimitLowering lower, server::WatchLimits& limits) {
   lower.bytes(limits.response_bytes);
   lower.bytes(limits.fragment_bytes);
   lower.number(limits.watches_per_turn, 1, 3);
+  lower.number(limits.waiting_tasks_per_turn, 1, 3);
   lower.number(limits.comparisons_per_turn, 1, 40);
   lower.bytes(limits.encoded_bytes_per_turn);
   lower.milliseconds(limits.catch_up_per_turn, 0, 0);  // computations take no simulated time

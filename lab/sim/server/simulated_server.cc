@@ -59,6 +59,12 @@ class SimulatedEngine final : public kv::MemoryEngine {
     QUORATE_RETURN_IF_ERROR(files_.sync_directory(env::parent_of(settings_.directory)));
     return MemoryEngine::open();
   }
+  [[nodiscard]] std::optional<Bytes> get_cached(std::string_view key) const override {
+    if (machine_.random().one_in(reads_per_miss_)) {
+      return std::nullopt;
+    }
+    return MemoryEngine::get_cached(key);
+  }
   Result<void> write(const kv::EngineBatch& batch) override {
     if (shared_.failing_store != &machine_) {
       return MemoryEngine::write(batch);
@@ -78,6 +84,8 @@ class SimulatedEngine final : public kv::MemoryEngine {
   const server::MemberHost::StoreSettings settings_;
   simenv::Machine& machine_;
   Shared& shared_;
+  // One of this many values is not cached. Some processes find none of them.
+  const std::uint64_t reads_per_miss_ = machine_.random().between(1, 8);
 };
 
 // Ends the process with the number `life`, and starts the next one `downtime` later, if that is

@@ -24,6 +24,7 @@
 #include "server/store/rocks/checkpointer.h"
 #include "server/store/rocks/error_policy.h"
 #include "server/store/rocks/flush_rate.h"
+#include "server/store/rocks/table_files.h"
 
 namespace quorate::kv {
 namespace {
@@ -32,6 +33,8 @@ constexpr const char* kChangesFamily = "changes";
 constexpr const char* kPagesFamily = "summaries";
 // An upper bound for the memory of an entry in a write buffer, apart from its key and value.
 constexpr std::size_t kBufferBytesPerEntry = 64;
+// MultiGet() keeps the block of each value in memory, so it gets only a few keys at a time.
+constexpr std::size_t kKeysPerCall = 32;
 
 rocksdb::Slice slice(std::string_view text) { return {text.data(), text.size()}; }
 std::string_view text(const rocksdb::Slice& slice) { return {slice.data(), slice.size()}; }
@@ -84,9 +87,15 @@ rocksdb::DBOptions database_options() {
   return options;
 }
 
-rocksdb::ColumnFamilyOptions family_options(const RocksOptions& tuning,
+rocksdb::ColumnFamilyOptions family_options(std::string_view family, const RocksOptions& tuning,
                                             const std::shared_ptr<rocksdb::Cache>& cache) {
   rocksdb::BlockBasedTableOptions table;
+  if (family == kPagesFamily) {
+    // The cleaner scans a few pages at a time on the applier. Each scan prefetches the pages of the
+    // next ones, so that writes do not wait for the disk.
+    table.num_file_reads_for_auto_readahead = 0;
+    table.initial_auto_readahead_size = table.max_auto_readahead_size;
+  }
   table.block_cache = cache;
   table.block_size = std::size_t{4} << 10U;  // a list reads a block for each of its values
   // After a compaction, the tables with removals overlap all others. Filters let reads skip them.
@@ -181,10 +190,11 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& folder,
     }
   }
   const auto cache = rocksdb::NewLRUCache(tuning.block_cache_bytes);
-  std::vector<rocksdb::ColumnFamilyDescriptor> families{
-      {rocksdb::kDefaultColumnFamilyName, family_options(tuning, cache)},
-      {kChangesFamily, family_options(tuning, cache)},
-      {kPagesFamily, family_options(tuning, cache)}};
+  std::vector<rocksdb::ColumnFamilyDescriptor> families;
+  for (const char* name :
+       {rocksdb::kDefaultColumnFamilyName.c_str(), kChangesFamily, kPagesFamily}) {
+    families.emplace_back(name, family_options(name, tuning, cache));
+  }
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
 #if ROCKSDB_MAJOR >= 10
   std::unique_ptr<rocksdb::DB> database;
@@ -387,37 +397,57 @@ Result<std::optional<Bytes>> Database::get(const rocksdb::ReadOptions& options,
   return std::optional{Bytes::copy_of(text(value))};
 }
 
+// Reports no damage, because the caller repeats a failed read with get().
+std::optional<Bytes> Database::get_cached(const rocksdb::ReadOptions& options,
+                                          std::string_view key) const {
+  rocksdb::PinnableSlice value;
+  if (!database_->Get(without_waiting(options), family_of(key), slice(key), &value).ok()) {
+    return std::nullopt;
+  }
+  return Bytes::copy_of(text(value));
+}
+
+// Requests the blocks of several keys from the disk before it waits for the first of them.
 Result<std::vector<std::optional<Bytes>>> Database::get_many(
     rocksdb::ReadOptions options, std::span<const std::string> keys) const {
-  // MultiGet() keeps the block of each value in memory, so it gets only a few keys at a time.
-  constexpr std::size_t kKeysPerCall = 32;
   options.fill_cache = false;
-  std::vector<std::optional<Bytes>> found;
-  found.reserve(keys.size());
-  while (found.size() < keys.size()) {
-    const std::size_t count = std::min(kKeysPerCall, keys.size() - found.size());
-    std::array<rocksdb::ColumnFamilyHandle*, kKeysPerCall> handles{};
-    std::array<rocksdb::Slice, kKeysPerCall> names;
-    for (std::size_t i = 0; i < count; ++i) {
-      const std::string& key = keys[found.size() + i];
-      handles[i] = family_of(key);
-      names[i] = key;
+  std::vector<std::optional<Bytes>> values;
+  values.reserve(keys.size());
+  for (std::size_t first = 0; first < keys.size(); first = values.size()) {
+    const auto some = keys.subspan(first, std::min(kKeysPerCall, keys.size() - first));
+    if (some.size() > 1) {
+      append_cached(options, some, values);
     }
-    std::vector<rocksdb::PinnableSlice> values(count);
-    std::vector<rocksdb::Status> statuses(count);
-    database_->MultiGet(options, count, handles.data(), names.data(), values.data(),
-                        statuses.data());
-    for (std::size_t i = 0; i < count; ++i) {
-      if (statuses[i].ok()) {
-        found.emplace_back(Bytes::copy_of(text(values[i])));
-      } else if (statuses[i].IsNotFound()) {
-        found.emplace_back();
-      } else {
-        return read_failed(statuses[i]);
+    values.resize(first + some.size());
+    for (std::size_t i = first; i < values.size(); ++i) {
+      if (!values[i]) {
+        auto value = get(options, keys[i]);
+        QUORATE_RETURN_IF_ERROR(value);
+        values[i] = std::move(*value);
       }
     }
   }
-  return found;
+  return values;
+}
+
+// Appends the result of get_cached() for each key. MultiGet() is faster, but ends at the first
+// block that is not cached. Requires: there are at most kKeysPerCall keys.
+void Database::append_cached(const rocksdb::ReadOptions& options, std::span<const std::string> keys,
+                             std::vector<std::optional<Bytes>>& values) const {
+  std::array<rocksdb::ColumnFamilyHandle*, kKeysPerCall> handles{};
+  std::array<rocksdb::Slice, kKeysPerCall> names;
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    handles.at(i) = family_of(keys[i]);
+    names.at(i) = keys[i];
+  }
+  std::vector<rocksdb::PinnableSlice> found(keys.size());
+  std::vector<rocksdb::Status> statuses(keys.size());
+  database_->MultiGet(without_waiting(options), keys.size(), handles.data(), names.data(),
+                      found.data(), statuses.data());
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    values.push_back(statuses[i].ok() ? Bytes::copy_of(text(found[i]))
+                                      : get_cached(options, keys[i]));
+  }
 }
 
 // Changes and pages have their own column families, but sort between the other keys. So a scan may

@@ -79,6 +79,8 @@ class Database {
                                         const std::string& folder,
                                         const std::stop_token& stop_token);
   Result<std::optional<Bytes>> get(const rocksdb::ReadOptions& options, std::string_view key) const;
+  [[nodiscard]] std::optional<Bytes> get_cached(const rocksdb::ReadOptions& options,
+                                                std::string_view key) const;
   Result<std::vector<std::optional<Bytes>>> get_many(rocksdb::ReadOptions options,
                                                      std::span<const std::string> keys) const;
   Result<void> scan(const rocksdb::ReadOptions& options, std::string_view from, std::string_view to,
@@ -103,6 +105,8 @@ class Database {
     return {default_family_, changes_family_, pages_family_};
   }
   void protect_checkpoint();
+  void append_cached(const rocksdb::ReadOptions& options, std::span<const std::string> keys,
+                     std::vector<std::optional<Bytes>>& values) const;
   // Returns false if `visit` ended the scan.
   Result<bool> scan_family(rocksdb::ColumnFamilyHandle* family, rocksdb::ReadOptions options,
                            std::string_view from, std::string_view to,

@@ -6,6 +6,8 @@
 #include <chrono>
 #include <utility>
 
+#include "server/store/rocks/table_files.h"
+
 namespace quorate::kv {
 namespace {
 
@@ -97,7 +99,8 @@ ErrorPolicy::ErrorPolicy(std::string folder, rocksdb::Env& base, std::stop_token
       stop_token_(std::move(stop_token)),
       callbacks_(std::move(callbacks)),
       env_(std::make_unique<EnvWithFileSystem>(
-          base, std::make_shared<WaitingFileSystem>(*this, base.GetFileSystem()))) {}
+          base,
+          std::make_shared<WaitingFileSystem>(*this, with_table_files(base.GetFileSystem())))) {}
 
 // A snapshot can replace a database that has stopped its writes.
 ErrorPolicy::~ErrorPolicy() {

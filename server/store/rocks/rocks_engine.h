@@ -46,6 +46,9 @@ class RocksEngine final : public StorageEngine {
                                   Visit visit) const override;
   [[nodiscard]] Result<std::vector<std::optional<Bytes>>> get_many(
       std::span<const std::string> keys) const override;
+  [[nodiscard]] std::optional<Bytes> get_cached(std::string_view key) const override {
+    return database_->get_cached({}, key);
+  }
   Result<void> write(const EngineBatch& batch) override;
   Result<std::shared_ptr<const EngineReader>> view() override;
   Result<std::optional<Bytes>> persisted(std::string_view key) override;

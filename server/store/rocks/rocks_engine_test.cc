@@ -1,8 +1,10 @@
 #include "server/store/rocks/rocks_engine.h"
 
+#include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <climits>
 #include <filesystem>
 #include <fstream>
@@ -13,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "env/posix/descriptor.h"
 #include "server/store/differential_test.h"
 #include "server/store/rocks/crashing_disk_test.h"
 #include "server/store/rocks/rocks_fixture_test.h"
@@ -54,6 +57,44 @@ TEST(RocksEngine, KeepsFlushedWritesAndLosesTheOthers) {
   RocksEngine again{location / "map"};
   ASSERT_TRUE(again.open().has_value());
   EXPECT_EQ(value_of(again.get("a")), "1");
+}
+
+void evict_from_page_cache(const std::string& folder) {
+  for (const std::string& name : tables_in(folder)) {
+    const auto file = env::open_descriptor(folder + "/" + name, O_RDONLY, "open");
+    ASSERT_EQ(::posix_fadvise(file.value().number(), 0, 0, POSIX_FADV_DONTNEED), 0);
+  }
+}
+
+// Checks that RocksDB passes the timeout of a read to the file system, and treats its failure
+// neither as a missing key nor as damage.
+TEST(RocksEngine, AValueOnTheDiskIsReturnedOnlyByReadsThatMayWait) {
+  const TestFolder location;
+  RocksEngine engine{location / "map", {.on_damage = [](const Error&) { ADD_FAILURE(); }}};
+  ASSERT_TRUE(engine.open().has_value());
+  const std::string value = incompressible(20'000);
+  std::vector<std::string> keys;
+  for (int i = 0; i < 100; ++i) {
+    keys.push_back("r" + std::to_string(i));
+    ASSERT_TRUE(engine.write(batch_of(keys.back(), keys.back() + value)).has_value());
+  }
+  const auto is_cached = [&](const std::string& key) {
+    const auto found = engine.get_cached(key);
+    EXPECT_TRUE(!found || found->text() == key + value);
+    return found.has_value();
+  };
+  EXPECT_TRUE(std::ranges::all_of(keys, is_cached));
+  ASSERT_TRUE(engine.flush().has_value());
+  evict_from_page_cache(location / "map/state-1");
+  EXPECT_FALSE(std::ranges::all_of(keys, is_cached));
+
+  evict_from_page_cache(location / "map/state-1");
+  const auto values = engine.get_many(keys);
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    EXPECT_TRUE(value_of(values.value().at(i)) == keys[i] + value);
+    EXPECT_TRUE(value_of(engine.get(keys[i])) == keys[i] + value);
+  }
+  EXPECT_TRUE(std::ranges::all_of(keys, is_cached));
 }
 
 std::uintmax_t bytes_in(const std::string& folder) {
