@@ -24,7 +24,7 @@ class TransferRate {
   // The rate is never lower than this many bytes per second, so every transfer ends.
   static constexpr std::uint64_t kMinRate = std::uint64_t{8} << 20U;
   // Nor is it lower than this multiple of the log's growth, so every member catches up.
-  static constexpr std::uint64_t kLeadOverLog = 2;
+  static constexpr std::uint64_t kLeadOverLog = 4;
   // A measurement limits the rate for this time.
   static constexpr Duration kValidity = std::chrono::seconds{1};
 

@@ -40,8 +40,8 @@ TEST_F(TransferRateTest, ExceedsTheGrowthOfTheLog) {
   append(1, kLarge);
   append(2, kLarge);
   apply_after(100ms, 1);
-  EXPECT_LE(rate.pause_after(2 * kLarge, now), 50ms);
-  EXPECT_GT(rate.pause_after(2 * kLarge, now), 40ms);
+  EXPECT_LE(rate.pause_after(2 * kLarge, now), 25ms);
+  EXPECT_GT(rate.pause_after(2 * kLarge, now), 20ms);
 }
 
 // The majority may need the member that receives the transfer.

@@ -96,8 +96,8 @@ class RuntimeObserver {
   // Reports a vote, a pre-vote or the rejection of an append, which this node sends or has
   // received. Called by the Raft driver.
   virtual void on_vote_or_rejection(GroupId /*group*/, const Message& /*message*/) {}
-  // Returns for how long the disk reader must pause the transfers to other nodes, after it has
-  // read `bytes` of snapshots or of old entries for them. Called by the disk reader.
+  // Returns for how long the disk reader must pause the transfer to another node, after it has
+  // read `bytes` of a snapshot or of old entries for it. Called by the disk reader.
   [[nodiscard]] virtual Duration pause_after_transfer(std::uint64_t /*bytes*/) { return {}; }
 
   // ---- For traces (raft/trace.h)

@@ -25,6 +25,9 @@ constexpr Duration kOfferIntervalWhileAway = std::chrono::milliseconds{200};
 // While a peer verifies a snapshot that it has received completely, it sends regular reports. If no
 // report arrives for this time, the transfer has failed.
 constexpr Duration kInstallTimeout = std::chrono::seconds{10};
+// The time that a transfer has waited for the disk or for its peer counts towards its later pauses,
+// up to this limit. So a transfer that is slow anyway does not become even slower.
+constexpr Duration kMaxPauseCredit = std::chrono::seconds{1};
 // The pause before the next attempt to restart a repaired replica.
 constexpr Duration kRestartInterval = std::chrono::milliseconds{500};
 // After this many failed reads, a snapshot counts as corrupt.
@@ -56,9 +59,10 @@ DiskReader::DiskReader(env::Env& env, wal::Wal& wal, wal::SnapshotStore& snapsho
 void DiskReader::work() {
   mailbox_.take(tasks_);
   for (DiskReaderTask& task : tasks_) {
-    if (is_transfer(task)) {
-      paused_transfers_.push_back(std::move(task));
-      continue_transfers();
+    if (const NodeId peer = receiver_of(task); peer != kNoNode) {
+      PausedReads& reads = paused_reads_[peer];
+      reads.tasks.push_back(std::move(task));
+      continue_transfer(reads);
     } else {
       handle(task);
     }
@@ -87,28 +91,42 @@ void DiskReader::handle(DiskReaderTask& task) {
              task.what);
 }
 
-bool DiskReader::is_transfer(const DiskReaderTask& task) const {
-  if (const auto* entries = std::get_if<ReadEntries>(&task.what)) {
-    return entries->read.reader != wal_.directory().identity().node;
+// Returns the peer for which the task reads entries or a piece of a snapshot, or kNoNode.
+NodeId DiskReader::receiver_of(const DiskReaderTask& task) const {
+  if (const auto* piece = std::get_if<SendSnapshotPiece>(&task.what)) {
+    return piece->to;
   }
-  return std::holds_alternative<SendSnapshotPiece>(task.what);
+  const auto* entries = std::get_if<ReadEntries>(&task.what);
+  if (entries == nullptr || entries->read.reader == wal_.directory().identity().node) {
+    return kNoNode;
+  }
+  return entries->read.reader;
 }
 
-// Handles the reads for peers until the next pause. Returns the end of this pause, or kNever if no
-// read waits. The time of a read counts towards the pause after it.
-Instant DiskReader::continue_transfers() {
-  while (!paused_transfers_.empty()) {
+// Handles the reads for one peer until the next pause. Returns the end of this pause, or kNever if
+// no read waits. Each peer has its own pauses, because each one must outrun the growth of the log.
+Instant DiskReader::continue_transfer(PausedReads& reads) {
+  while (!reads.tasks.empty()) {
     const Instant now = env_.now();
-    if (now < next_transfer_) {
-      return next_transfer_;
+    if (now < reads.next) {
+      return reads.next;
     }
-    handle(paused_transfers_.front());
-    paused_transfers_.pop_front();
-    if (observer_ != nullptr) {
-      next_transfer_ = now + observer_->pause_after_transfer(std::exchange(transferred_bytes_, 0));
-    }
+    handle(reads.tasks.front());
+    reads.tasks.pop_front();
+    const std::uint64_t bytes = std::exchange(transferred_bytes_, 0);
+    const Duration pause =
+        observer_ != nullptr ? observer_->pause_after_transfer(bytes) : Duration{0};
+    reads.next = std::max(reads.next, now - kMaxPauseCredit) + pause;
   }
   return kNever;
+}
+
+Instant DiskReader::continue_transfers() {
+  Instant next = kNever;
+  for (auto& [peer, reads] : paused_reads_) {
+    next = std::min(next, continue_transfer(reads));
+  }
+  return next;
 }
 
 // Restarts the repaired replicas. Returns the time at which this function must run again.
@@ -180,7 +198,7 @@ void DiskReader::on_read_entries(const DiskReaderTask& task, ReadEntries& read) 
   } else {
     answer.entries = std::move(found->entries);
   }
-  const bool for_peer = is_transfer(task);
+  const bool for_peer = receiver_of(task) != kNoNode;
   if (for_peer && answer.entries) {
     for (const Entry& entry : *answer.entries) {
       transferred_bytes_ += entry.cost();

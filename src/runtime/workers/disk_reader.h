@@ -7,8 +7,8 @@
 // piece, the disk reader offers the same snapshot again, even if there are newer ones. So the
 // transfer continues where it stopped. A whole transfer has no timeout.
 //
-// The observer can slow these transfers down, and also those of old entries. The reads for peers
-// then wait in a queue, while the disk reader continues with its other tasks.
+// The observer can slow these transfers down, and also those of old entries. The reads for each
+// peer then wait in a queue, while the disk reader continues with its other tasks.
 //
 // Once a day, the disk reader slowly verifies the newest snapshot of each group, to find corruption
 // in files that are never read. The applier replaces a corrupt snapshot.
@@ -62,6 +62,11 @@ class DiskReader {
     bool whole = false;  // the peer has all pieces
     bool interrupted = false;
   };
+  // The reads for one peer that wait until the pause after the previous one is over.
+  struct PausedReads {
+    std::deque<DiskReaderTask> tasks;
+    Instant next = Instant::min();
+  };
   // Counts the failed attempts to read a snapshot or an entry.
   struct ReadFailures {
     LogPosition last;
@@ -79,7 +84,8 @@ class DiskReader {
 
   void work();
   void handle(DiskReaderTask& task);
-  [[nodiscard]] bool is_transfer(const DiskReaderTask& task) const;
+  [[nodiscard]] NodeId receiver_of(const DiskReaderTask& task) const;
+  Instant continue_transfer(PausedReads& reads);
   Instant continue_transfers();
   Instant check_transfers();
   void send_offer(GroupId group, const SnapshotTransfer& transfer, const Message& install);
@@ -116,9 +122,8 @@ class DiskReader {
   env::Mailbox<DiskReaderTask> mailbox_;
   std::vector<DiskReaderTask> tasks_;
   std::map<std::pair<GroupId, NodeId>, SnapshotTransfer> transfers_;
-  std::deque<DiskReaderTask> paused_transfers_;
-  Instant next_transfer_ = Instant::min();  // the end of the pause
-  std::uint64_t transferred_bytes_ = 0;     // by the current task
+  std::map<NodeId, PausedReads> paused_reads_;
+  std::uint64_t transferred_bytes_ = 0;  // by the current task
   env::Mailbox<NodeId> interrupted_;
   std::vector<SnapshotName> corrupt_snapshots_;
   std::map<GroupId, ReadFailures> failures_;          // of snapshots

@@ -130,14 +130,24 @@ TEST_F(NodesWithABandwidthLimit, ASnapshotArrivesAtThePermittedRate) {
   EXPECT_EQ(get(behind, "k7", ReadKind::kLocal), std::string(300, 'b'));
 }
 
-TEST_F(NodeSnapshots, TheObserverSlowsTheTransferOfASnapshotDown) {
+TEST_F(NodeSnapshots, TheObserverSlowsTheTransferToEachPeerDownSeparately) {
   pause_per_byte = 1us;
-  const auto [first, behind] = leave_follower_behind(4'000'000);
+  const auto [first, behind] = leave_follower_behind(6'000'000);
+  const std::size_t added = add_newcomer();
+  const auto with_learner = [added](Configuration target) -> Result<Configuration> {
+    Members members = Members::decode(target.context).value();
+    members.set(location(added));
+    target.learners = {location(added).id};
+    target.context = members.encode();
+    return target;
+  };
+  node(first).change(kGroup, with_learner, [](const Outcome&) {});
   start(behind);
   world.run_for(3s);
   EXPECT_EQ(get(behind, "k7", ReadKind::kLocal), "");
-  world.run_for(3s);
+  world.run_for(5s);
   EXPECT_EQ(get(behind, "k7", ReadKind::kLocal), std::string(300, 'b'));
+  EXPECT_EQ(get(added, "k7", ReadKind::kLocal), std::string(300, 'b'));
 }
 
 TEST_F(NodeSnapshots, APausedStateMachineReceivesASnapshotAndLaterCommandsWhenItResumes) {
