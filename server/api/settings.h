@@ -62,9 +62,6 @@ struct BackupLimits {
   std::size_t message_bytes = std::size_t{32} << 10U;  // as in etcd
   std::size_t unsent_bytes = std::size_t{1} << 20U;    // a stream with more pauses
   Duration stall = std::chrono::minutes{1};            // a longer pause ends the stream
-  // A stream sends nothing until it has read the store once. After this time, it does so at full
-  // speed, so that its client does not give up.
-  Duration silence = std::chrono::minutes{2};
   std::size_t streams = 16;  // each needs a few megabytes, so further ones are refused
 };
 

@@ -60,8 +60,8 @@ SnapshotStreams::SnapshotStreams(env::Env& env, ServiceContext& context)
 }
 
 void SnapshotStreams::open(kv::StoreView view, const rpc::Reply& reply) {
-  auto stream = std::make_unique<SnapshotStream>(
-      SnapshotStream{reply, SnapshotWriter{std::move(view)}, env_.now()});
+  auto stream =
+      std::make_unique<SnapshotStream>(SnapshotStream{reply, SnapshotWriter{std::move(view)}});
   mailbox_.put(std::move(stream), *actor_);
 }
 
@@ -85,7 +85,12 @@ void SnapshotStreams::work() {
   });
   pause_ =
       has_progress ? Duration{} : std::clamp(2 * pause_, kFirstClientPause, kLongestClientPause);
-  actor_->alarm(streams_.empty() ? kNever : env_.now() + pause_);
+  const Instant now = env_.now();
+  Instant next = kNever;
+  for (const std::unique_ptr<SnapshotStream>& stream : streams_) {
+    next = std::min({next, now + pause_, stream->next_read > now ? stream->next_read : kNever});
+  }
+  actor_->alarm(next);
 }
 
 SnapshotStreams::StreamProgress SnapshotStreams::turn(SnapshotStream& stream) {
@@ -108,30 +113,28 @@ SnapshotStreams::StreamProgress SnapshotStreams::turn(SnapshotStream& stream) {
     return StreamProgress::kOn;
   }
   if (!stream.writer.done()) {
-    if (!take_read_turn(stream)) {
-      return StreamProgress::kWaiting;
-    }
-    if (const auto read = stream.writer.next(stream.piece); !read) {
-      return fail(stream, read.error());
-    }
-    stream.unsent = stream.piece;
-    return StreamProgress::kOn;
+    return read_piece(stream);
   }
   stream.reply.finish({});
   return StreamProgress::kOver;
 }
 
-// Returns false while the stream must pause for the writes of clients. The pause grows with the
-// number of streams, so that they share one rate.
-bool SnapshotStreams::take_read_turn(SnapshotStream& stream) {
-  const Instant now = env_.now();
-  const bool is_silent_for_long = stream.sent_bytes == 0 && now >= stream.opened + limits_.silence;
-  if (now < stream.next_read && !is_silent_for_long) {
-    return false;
+// Reads the next piece, unless the stream must pause for the writes of clients. A pause is no
+// longer than the read before it, because backup jobs have timeouts, and because a continuous
+// backup needs its first snapshot before the next compaction.
+SnapshotStreams::StreamProgress SnapshotStreams::read_piece(SnapshotStream& stream) {
+  const Instant begun = env_.now();
+  if (begun < stream.next_read) {
+    return StreamProgress::kWaiting;
   }
-  const std::size_t bytes = streams_.size() * context_.settings.store.transfer_step_bytes;
-  stream.next_read = now + context_.backend.pause_after_transfer(bytes);
-  return true;
+  if (const auto read = stream.writer.next(stream.piece); !read) {
+    return fail(stream, read.error());
+  }
+  stream.unsent = stream.piece;
+  const Duration wanted =
+      context_.backend.pause_after_transfer(context_.settings.store.transfer_step_bytes);
+  stream.next_read = begun + std::min(wanted, 2 * (env_.now() - begun));
+  return StreamProgress::kOn;
 }
 
 SnapshotStreams::StreamProgress SnapshotStreams::fail(const SnapshotStream& stream,

@@ -39,7 +39,6 @@ class SnapshotStreams {
   struct SnapshotStream {
     rpc::Reply reply;
     SnapshotWriter writer;
-    Instant opened;
     Instant next_read = Instant::min();
     std::string piece = {};        // the last one from the writer
     std::string_view unsent = {};  // the rest of `piece`
@@ -49,7 +48,7 @@ class SnapshotStreams {
 
   void work();
   StreamProgress turn(SnapshotStream& stream);
-  bool take_read_turn(SnapshotStream& stream);
+  StreamProgress read_piece(SnapshotStream& stream);
   StreamProgress fail(const SnapshotStream& stream, const Error& error);
   void send(SnapshotStream& stream);
 

@@ -125,22 +125,20 @@ TEST_F(SnapshotServiceTest, ACompactionDoesNotChangeTheSnapshotOfASlowClient) {
   EXPECT_TRUE(last.blob() == digest);
 }
 
-TEST_F(SnapshotServiceTest, PausesForTheWritesOfClientsButDoesNotStaySilentForLong) {
-  for (int i = 0; i < 5; ++i) {
-    put("k" + std::to_string(i), std::size_t{1} << 20U);
-  }
+TEST_F(SnapshotServiceTest, PausesForTheWritesOfClientsButOnlyAsLongAsItHasRead) {
+  put("k", 100);
   backend.slow_transfers(std::chrono::hours{1});
   TestCall call{{}};
   const auto handler = router.find("/etcdserverpb.Maintenance/Snapshot")->begin(call);
   handler->on_message("");
-  wait(context.settings.backups.silence);
-  EXPECT_TRUE(call.sent().empty());
+  env.set_clock_step(std::chrono::seconds{1});
+  env.turn();  // the first read takes a second, and the turn ends a second later
+  env.set_clock_step(Duration{0});
+  env.pass(-Duration{1});  // just before the end of the pause
   wait(Duration{0});
-  EXPECT_FALSE(call.sent().empty());
   EXPECT_FALSE(call.is_finished());
-  for (int pauses = 0; pauses < 10; ++pauses) {
-    wait(std::chrono::hours{1});
-  }
+  wait(Duration{1});
+  wait(Duration{0});
   EXPECT_TRUE(call.answered<pb::SnapshotResponse>().status.ok());
 }
 

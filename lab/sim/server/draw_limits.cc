@@ -66,7 +66,6 @@ void lower_read_limits(LimitLowering lower, server::ServiceSettings& limits) {
   lower.number(limits.backups.message_bytes, 1000, 20'000);
   lower.bytes(limits.backups.unsent_bytes);
   lower.milliseconds(limits.backups.stall, 500, 3000);
-  lower.milliseconds(limits.backups.silence, 0, 2);
   lower.number(limits.backups.streams, 1, 2);
 
   lower.number(limits.listings.examined_keys, 1, 30);
