@@ -34,9 +34,9 @@ void limit_responses(std::uint64_t budget, const MemoryShares& shares, ServeOpti
     constexpr std::size_t kJsonGrowth = 8;  // the conversion needs up to seven times the size
     lower_to(options.max_json_answer_bytes, largest / kJsonGrowth);
   }
+  // `small_response` stays, so that a stalled list delays neither pages nor single keys.
   LongReadLimits& reads = options.long_reads;
   lower_to(reads.memory, shares.clients / 2);
-  lower_to(reads.small_response, shares.clients / 64);
   reads.max_memory = reads.memory + largest;
   lower_to(options.max_client_bytes, shares.clients / 4);
   lower_to(options.max_stream_bytes, shares.clients / 4);

@@ -38,6 +38,11 @@ TEST(MemoryShares, OnlyTheIndexGrowsWithoutAnEnd) {
               testing::ElementsAre(4096, 64, 96, 32, 32, 128, 128, 1024, 994'400));
 }
 
+TEST(MemoryShares, TheLargestValueIsASmallResponseWithEveryBudget) {
+  const ServeOptions options = options_with_budget({"--memory-budget=128MiB"});
+  EXPECT_GT(options.long_reads.small_response, 2 * options.max_request_bytes);
+}
+
 TEST(MemoryShares, ALargeBudgetLowersNoLimit) {
   const ServeOptions options = options_with_budget({"--memory-budget=8GiB"});
   const ServeOptions defaults;
