@@ -431,6 +431,23 @@ TEST_F(ColdPreviousValues, DelayAProgressNotificationUntilItCoversAllAnsweredWri
   EXPECT_EQ(stream.answer(3).header().revision(), 4);
 }
 
+TEST_F(ColdPreviousValues, DoNotMergeProgressRequestsForDifferentRevisions) {
+  pb::WatchRequest request;
+  request.mutable_progress_request();
+  stream.handler->on_message(rpc::encode(request).text());
+  propose(kv::PutRequest{"k", std::string(10'000, 'v')});
+  env.run_helpers();
+  propose(kv::PutRequest{"k", "after a value that is too large for RecentValues"});
+  stream.handler->on_message(rpc::encode(request).text());
+  settle();
+  ASSERT_EQ(stream.call.sent().size(), 5U);
+  EXPECT_EQ(stream.answer(4).header().revision(), 5);
+  finish_reads();
+  ASSERT_EQ(stream.call.sent().size(), 7U);
+  EXPECT_EQ(stream.answer(6).events_size(), 0);
+  EXPECT_EQ(stream.answer(6).header().revision(), 6);
+}
+
 TEST_F(ColdPreviousValues, AreNotSkippedBecauseAnotherWatchStartsAtANewerRevision) {
   Stream other{router, {}};
   other.create("k");

@@ -40,7 +40,8 @@ void WatchStreams::handle_request(Request& request) {
       cancel(watches_.at(watch->second), {});
     }
   } else if (request.message->has_progress_request()) {
-    stream.progress_wanted = stream.progress_wanted.value_or(feed_.revision());
+    stream.last_progress_wanted = feed_.revision();
+    stream.progress_wanted = stream.progress_wanted.value_or(stream.last_progress_wanted);
   }
 }
 
@@ -313,6 +314,9 @@ void WatchStreams::report_progress(Stream& stream) {
     }
   }
   stream.progress_wanted.reset();
+  if (watches_.revision() < stream.last_progress_wanted) {
+    stream.progress_wanted = stream.last_progress_wanted;
+  }
   stream.reply.send(rpc::encode(response_of(kNoWatch)));
 }
 

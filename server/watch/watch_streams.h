@@ -92,8 +92,9 @@ class WatchStreams {
     ClientIdentity identity;  // the user who created the newest accepted watch
     std::map<std::int64_t, WatchKey> watches;
     std::int64_t last_id = 0;
-    // Set while a progress request waits: the store's revision when the request arrived.
+    // Set while progress requests wait: the store's revision when the first one arrived.
     std::optional<std::int64_t> progress_wanted;
+    std::int64_t last_progress_wanted = 0;  // the same for the last one
     WatchKey delays_progress = 0;  // the watch for which the progress request has last waited
     std::size_t refusals = 0;      // refused requests in `waiting_`
     bool was_cancelled = false;    // the client has canceled a watch
