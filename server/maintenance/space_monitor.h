@@ -9,8 +9,8 @@
 // fast client cannot exceed the quota between two measurements. A member with a lower limit does
 // not stop the others. It continues until its disk is really full, and then waits for room.
 //
-// The monitor also warns before the index outgrows its share of the memory budget. This refuses
-// nothing, because the members may have different budgets.
+// The monitor also warns before the index outgrows its share of the memory budget. It refuses no
+// write for this reason, because the members may have different budgets.
 #pragma once
 
 #include <cstdint>

@@ -349,7 +349,7 @@ QUORATE_C_API quorate_status quorate_node_backup(quorate_node node, uint64_t gro
 QUORATE_C_API quorate_status quorate_node_skip_failed_command(quorate_node node, uint64_t group,
                                                               uint64_t index, quorate_error* error);
 
-// Whether a node takes part in a group, and if not, why.
+// The state of a node in a group: either it takes part, or the reason why it does not.
 typedef enum quorate_health QUORATE_C_ENUM {
   QUORATE_HEALTH_OK = 0,              // this node takes part in the group
   QUORATE_HEALTH_FENCED = 1,          // this node has lost entries; see `trouble`
