@@ -103,6 +103,15 @@ NodeId DiskReader::receiver_of(const DiskReaderTask& task) const {
   return entries->read.reader;
 }
 
+// Handles a task that has a receiver. Returns the number of bytes that count for the next pause.
+std::uint64_t DiskReader::read_for_peer(DiskReaderTask& task) {
+  if (auto* piece = std::get_if<SendSnapshotPiece>(&task.what)) {
+    on_send_snapshot_piece(task, *piece);
+    return std::min(piece->want.size, kMaxPieceBytes);
+  }
+  return on_read_entries(task, std::get<ReadEntries>(task.what));
+}
+
 // Handles the reads for one peer until the next pause. Returns the end of this pause, or kNever if
 // no read waits. Each peer has its own pauses, because each one must outrun the growth of the log.
 Instant DiskReader::continue_transfer(PausedReads& reads) {
@@ -111,9 +120,8 @@ Instant DiskReader::continue_transfer(PausedReads& reads) {
     if (now < reads.next) {
       return reads.next;
     }
-    handle(reads.tasks.front());
+    const std::uint64_t bytes = read_for_peer(reads.tasks.front());
     reads.tasks.pop_front();
-    const std::uint64_t bytes = std::exchange(transferred_bytes_, 0);
     const Duration pause =
         observer_ != nullptr ? observer_->pause_after_transfer(bytes) : Duration{0};
     reads.next = std::max(reads.next, now - kMaxPauseCredit) + pause;
@@ -186,24 +194,24 @@ Instant DiskReader::check_transfers() {
   return next;
 }
 
-void DiskReader::on_read_entries(const DiskReaderTask& task, ReadEntries& read) {
+// Returns the size of the entries that it has read.
+std::uint64_t DiskReader::on_read_entries(const DiskReaderTask& task, ReadEntries& read) {
   const LoadEntries& wanted = read.read;
   auto found = wal_.read(task.group, wanted.first, wanted.last, wanted.max_bytes);
   EntriesLoaded answer{wanted.reader, wanted.first, std::vector<Entry>{}};
+  std::uint64_t bytes = 0;
   if (!found) {
     answer.entries = found.error();
   } else if (found->entries.empty()) {
     answer.entries = corrupt("entry " + std::to_string(wanted.first.value()) + " is corrupt");
     driver_.post(CorruptEntryFound{*found->lost});
   } else {
+    for (const Entry& entry : found->entries) {
+      bytes += entry.cost();
+    }
     answer.entries = std::move(found->entries);
   }
   const bool for_peer = receiver_of(task) != kNoNode;
-  if (for_peer && answer.entries) {
-    for (const Entry& entry : *answer.entries) {
-      transferred_bytes_ += entry.cost();
-    }
-  }
   if (for_peer && !answer.entries && answer.entries.error().code == ErrorCode::kCorrupt) {
     log_note(observer_, task.group, "a peer gets a snapshot instead of a corrupt entry",
              {{"peer", wanted.reader}, {"error", answer.entries.error().message}});
@@ -212,6 +220,7 @@ void DiskReader::on_read_entries(const DiskReaderTask& task, ReadEntries& read) 
     on_applier_entry_lost(task, wanted.first, answer.entries.error(), found.has_value());
   }
   driver_.post(CoreEvent{task.group, std::move(answer)});
+  return bytes;
 }
 
 // Counts the failed reads of an entry that the applier needs. After kMaxApplierFailures, reports
@@ -345,7 +354,6 @@ void DiskReader::on_offer_newest_snapshot(const DiskReaderTask& task, OfferNewes
 
 void DiskReader::on_send_snapshot_piece(const DiskReaderTask& task, SendSnapshotPiece& piece) {
   const SnapshotPieceRequest& want = piece.want;
-  transferred_bytes_ += std::min(want.size, kMaxPieceBytes);
   SnapshotTransfer& transfer = transfers_[{task.group, piece.to}];
   const bool was_before = transfer.install && transfer.files &&
                           want.snapshot.last.index < transfer.files->manifest().meta.last.index;

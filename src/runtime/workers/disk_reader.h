@@ -85,6 +85,7 @@ class DiskReader {
   void work();
   void handle(DiskReaderTask& task);
   [[nodiscard]] NodeId receiver_of(const DiskReaderTask& task) const;
+  std::uint64_t read_for_peer(DiskReaderTask& task);
   Instant continue_transfer(PausedReads& reads);
   Instant continue_transfers();
   Instant check_transfers();
@@ -98,7 +99,7 @@ class DiskReader {
   void report_corrupt(const SnapshotName& snapshot, const Error& error);
   bool counts_as_corrupt(const SnapshotName& snapshot, const Error& error);
   void offer(const DiskReaderTask& task, Message install, wal::OutgoingSnapshot files);
-  void on_read_entries(const DiskReaderTask& task, ReadEntries& read);
+  std::uint64_t on_read_entries(const DiskReaderTask& task, ReadEntries& read);
   void on_applier_entry_lost(const DiskReaderTask& task, Index first, const Error& error,
                              bool may_be_fetched);
   void on_offer_snapshot(const DiskReaderTask& task, OfferSnapshot& offer);
@@ -123,7 +124,6 @@ class DiskReader {
   std::vector<DiskReaderTask> tasks_;
   std::map<std::pair<GroupId, NodeId>, SnapshotTransfer> transfers_;
   std::map<NodeId, PausedReads> paused_reads_;
-  std::uint64_t transferred_bytes_ = 0;  // by the current task
   env::Mailbox<NodeId> interrupted_;
   std::vector<SnapshotName> corrupt_snapshots_;
   std::map<GroupId, ReadFailures> failures_;          // of snapshots

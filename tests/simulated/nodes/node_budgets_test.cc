@@ -415,6 +415,20 @@ TEST_F(NodePeerWindows, GroupsThatThePeerDoesNotRunLeaveTheWindowToTheOthers) {
 
 // ---- Uncommitted commands
 
+TEST_F(GroupsWithBudgets, TheObserverSlowsTheTransferOfOldEntriesDown) {
+  budgets_.cache_bytes = 10 * kValueBytes;
+  create_groups();
+  machine(2).kill();
+  write_rounds(20);
+  pause_per_byte = 20us;  // ten seconds for the entries of all groups
+  start(2);
+  world.run_for(5s);
+  EXPECT_FALSE(std::ranges::all_of(
+      counts_, [&](const auto& group) { return has_all_writes(2, group.first); }));
+  expect_all_writes(2, 1, 6s);
+  EXPECT_TRUE(snapshots_.empty());
+}
+
 TEST_F(GroupsWithBudgets, LeadersShareTheLimitForUncommittedCommands) {
   constexpr std::size_t kFitting = 2 * kGroups;
   max_uncommitted_bytes_ = kFitting * (kValueBytes + 100);
