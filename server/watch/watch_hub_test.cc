@@ -467,6 +467,20 @@ TEST_F(ColdPreviousValues, OfSeveralBatchesAreReadSideBySide) {
   EXPECT_EQ(env.run_helpers(), 2);
 }
 
+TEST_F(ColdPreviousValues, ComeFromTheHistoryIfTheyDoNotFitIntoTheQueue) {
+  context.settings.watches.max_pending_bytes = 0;
+  finish_reads();
+  std::string previous;
+  for (std::size_t i = 1; i < stream.call.sent().size(); ++i) {
+    const pb::WatchResponse response = stream.answer(i);
+    for (const auto& event : response.events()) {
+      previous += event.prev_kv().value();
+    }
+  }
+  EXPECT_EQ(previous, "12");
+  EXPECT_EQ(stream.call.sent().size(), 2U) << "a read of the history sends both events at once";
+}
+
 TEST_F(ColdPreviousValues, ReleaseTheWaitingBatchesOverSeveralTurns) {
   for (int i = 0; i < 100; ++i) {
     propose(kv::PutRequest{"k", "v"});

@@ -97,6 +97,34 @@ TEST(RocksEngine, AValueOnTheDiskIsReturnedOnlyByReadsThatMayWait) {
   EXPECT_TRUE(std::ranges::all_of(keys, is_cached));
 }
 
+// A large store has more tables than it may keep open. A read that may not open a table must not
+// continue with an older one.
+TEST(RocksEngine, AValueInAClosedTableIsReturnedOnlyByReadsThatMayWait) {
+  const TestFolder location;
+  RocksEngine engine{location / "map",
+                     {.max_open_files = 20, .on_damage = [](const Error&) { ADD_FAILURE(); }}};
+  ASSERT_TRUE(engine.open().has_value());
+  std::vector<std::string> keys;
+  for (int i = 100; i < 200; ++i) {
+    keys.push_back("r" + std::to_string(i));
+    ASSERT_TRUE(engine.write(batch_of(keys.back(), keys.back())).has_value());
+    ASSERT_TRUE(engine.flush().has_value());
+  }
+  ASSERT_TRUE(engine.write(batch_of(keys.front(), "new")).has_value());
+  ASSERT_TRUE(engine.flush().has_value());
+  const auto expected = [&](const std::string& key) { return key == keys.front() ? "new" : key; };
+
+  const auto values = engine.get_many(keys);
+  int closed = 0;
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    EXPECT_EQ(value_of(values.value().at(i)), expected(keys[i]));
+    const auto cached = engine.get_cached(keys[i]);
+    EXPECT_TRUE(!cached || cached->text() == expected(keys[i]));
+    closed += cached ? 0 : 1;
+  }
+  EXPECT_GT(closed, 0);
+}
+
 std::uintmax_t bytes_in(const std::string& folder) {
   std::uintmax_t bytes = 0;
   for (const auto& entry : fs::recursive_directory_iterator{folder}) {

@@ -3,15 +3,22 @@
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <linux/filter.h>
 #include <linux/magic.h>
+#include <linux/seccomp.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <array>
+#include <cerrno>
+#include <cstddef>
 #include <cstdlib>
 #include <filesystem>
+#include <future>
 #include <string>
 #include <vector>
 
@@ -104,6 +111,30 @@ TEST_F(Files, ResizeExtendsAndTruncatesAFile) {
   EXPECT_EQ(content("a"), "123");
   ASSERT_TRUE(file->resize(5).has_value());
   EXPECT_EQ(file->size().value(), 5U);
+  EXPECT_EQ(content("a"), std::string("123\0\0", 5));
+}
+
+// Resizes a file on a thread on which fallocate() fails with `error`.
+Result<void> resize_while_fallocate_fails(File& file, std::uint64_t size, unsigned error) {
+  const auto resize = [&] {
+    std::array<sock_filter, 4> steps{
+        {BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
+         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_fallocate, 0, 1),
+         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | error),
+         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)}};
+    const sock_fprog filter{steps.size(), steps.data()};
+    EXPECT_EQ(::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), 0);
+    EXPECT_EQ(::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter), 0);
+    return file.resize(size);
+  };
+  return std::async(std::launch::async, resize).get();
+}
+
+TEST_F(Files, AFileGrowsIfTheFileSystemCannotReserveSpaceButNotIfItIsFull) {
+  const auto file = make("a", "123");
+  EXPECT_EQ(code_of(resize_while_fallocate_fails(*file, 5, ENOSPC)), ErrorCode::kExhausted);
+  EXPECT_EQ(content("a"), "123");
+  EXPECT_TRUE(resize_while_fallocate_fails(*file, 5, EOPNOTSUPP).has_value());
   EXPECT_EQ(content("a"), std::string("123\0\0", 5));
 }
 
