@@ -44,7 +44,7 @@ void ColdFiles::evict() {
   std::error_code unknown;
   for (std::filesystem::recursive_directory_iterator at{directory_, unknown}, end;
        !unknown && at != end; at.increment(unknown)) {
-    if (at->path().extension() == ".sst" || at->path().extension() == ".blob") {
+    if (at->path().extension() == ".sst") {
       const auto file = env::open_descriptor(at->path(), O_RDONLY, "read");
       if (file && ::posix_fadvise(file.value().number(), 0, 0, POSIX_FADV_DONTNEED) == 0) {
         ++evictions_;
