@@ -255,6 +255,7 @@ def test_scripts_can_swap_or_delete_the_folder_member(quorate, folder, migration
         member.data = live
         shutil.rmtree(member.data / "member")
         (folder / "new/member").rename(member.data / "member")
+        shutil.rmtree(folder / "new")  # etcd 3.4 does not restore into an empty directory
 
     def check_and_ruin(expected):
         migration.start("quorate")
