@@ -129,8 +129,15 @@ Member hanging(InitialState restored = fresh()) {
   return member;
 }
 
-TEST(LogRules, ALeaderWithAHangingDiskStepsDown) {
+// Returns the same leader, after member 3 has answered a heartbeat.
+Member hanging_and_connected() {
   Member member = hanging();
+  member.beat(3);
+  return member;
+}
+
+TEST(LogRules, ALeaderWithAHangingDiskStepsDown) {
+  Member member = hanging_and_connected();
   member.accept(2, 3);
   member.accept(3, 3);
   member.pass(unwatched().heartbeat_interval);
@@ -139,10 +146,12 @@ TEST(LogRules, ALeaderWithAHangingDiskStepsDown) {
 }
 
 TEST(LogRules, ALeaderWithAHangingDiskStaysWhileTheOthersNeedItsVote) {
-  Member member = hanging();
+  Member member = hanging_and_connected();
   member.accept(2, 3);
   member.transfer(7, 2);
-  member.pass(std::chrono::minutes{1});
+  member.pass_unseen(std::chrono::minutes{1});
+  member.beat(3);
+  member.pass(unwatched().heartbeat_interval);
   EXPECT_TRUE(member.leads());
   EXPECT_TRUE(member.sent<TimeoutNow>(2).empty());
   EXPECT_EQ(member.basic_status().last.index, Index{3});
@@ -154,7 +163,18 @@ TEST(LogRules, ALeaderWithAHangingDiskStaysWhileTheOthersNeedItsVote) {
   EXPECT_TRUE(member.follows());
 }
 
-TEST(LogRules, AVoterThatNeedsTheHangingDiskHelpsToReplaceTheLeaderIfItAnswers) {
+// Members 2 and 3 may still reach each other, and are then a healthy majority.
+TEST(LogRules, ASilentVoterHelpsToReplaceALeaderWithAHangingDisk) {
+  Member member = hanging_and_connected();
+  member.accept(2, 3);
+  member.pass(unwatched().heartbeat_interval);
+  EXPECT_TRUE(member.leads());
+  member.pass(unwatched().election_timeout);
+  EXPECT_TRUE(member.follows());
+  EXPECT_EQ(member.sent<TimeoutNow>(2).size(), 1U);
+}
+
+TEST(LogRules, AVoterThatNeedsTheHangingDiskHelpsToReplaceTheLeader) {
   TestOptions options = unwatched();
   options.compaction_tail = 0;
   Member member{options, with_terms({1, 1, 1}, 3)};
@@ -167,10 +187,8 @@ TEST(LogRules, AVoterThatNeedsTheHangingDiskHelpsToReplaceTheLeaderIfItAnswers) 
   ASSERT_EQ(member.sent<InstallSnapshot>(3).size(), 1U);
   member.propose();
   member.pass(options.persist_timeout);
-  member.accept(2, member.basic_status().last.index.value());
-  member.pass(std::chrono::minutes{1});
-  EXPECT_TRUE(member.leads());
   member.beat(3);
+  member.accept(2, member.basic_status().last.index.value());
   member.pass(options.heartbeat_interval);
   EXPECT_TRUE(member.follows());
   EXPECT_EQ(member.sent<TimeoutNow>(2).size(), 1U);
@@ -215,6 +233,7 @@ TEST(LogRules, AWitnessHelpsToReplaceALeaderWithAHangingDisk) {
   member.accept(2, 2);
   member.pass(unwatched().persist_timeout);
   EXPECT_TRUE(member.leads());
+  member.beat(3);
   member.accept(2, 3);
   member.pass(unwatched().heartbeat_interval);
   EXPECT_EQ(member.sent<TimeoutNow>(2).size(), 1U);

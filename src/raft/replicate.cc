@@ -115,19 +115,22 @@ void check_quorum(Core& core, Leader& leader, Output& output) {
   }
 }
 
-// Returns whether the peer answers, but needs a snapshot or entries from the leader's disk.
-bool waits_for_leaders_disk(const Core& core, const Progress& peer) {
-  return peer.heard() + core.options.election_timeout > core.now &&
-         (peer.pace() == ProgressState::kSnapshot || peer.next() < core.log.window_first());
+// Returns whether a new entry tests the disk of a peer. Three kinds of peers do not receive it: a
+// silent peer, which the others may still reach; a peer that first needs data from the leader's
+// disk; and a witness (last_for()).
+bool can_probe(const Core& core, const Progress& peer) {
+  const bool is_silent = peer.heard() + core.options.election_timeout <= core.now;
+  const bool needs_disk =
+      peer.pace() == ProgressState::kSnapshot || peer.next() < core.log.window_first();
+  const bool is_witness = core.is_witness(peer.id()) && peer.pace() == ProgressState::kReplicate;
+  return !is_silent && !needs_disk && !is_witness;
 }
 
-// Returns whether the other voters have stored the entry at `probe`, and can elect one of them
-// without the leader's vote. Two kinds of voters cannot receive this entry, and count if they
-// answer: a witness (last_for()), and a peer that waits for the leader's disk.
+// Returns whether the other voters may elect one of them without the leader's vote. A successor
+// must have stored the entry at `probe`. A voter counts unless it fails to store this entry.
 bool others_can_succeed(const Core& core, const Leader& leader, Index probe) {
   const auto stored = [&](const Progress& peer) {
-    const bool is_exempt = core.is_witness(peer.id()) && peer.pace() == ProgressState::kReplicate;
-    return is_exempt || waits_for_leaders_disk(core, peer) ? probe : peer.match();
+    return can_probe(core, peer) ? peer.match() : probe;
   };
   const auto can_lead = [&](const Progress& peer) {
     return peer.votes() && !core.is_witness(peer.id()) && peer.match() >= probe;
