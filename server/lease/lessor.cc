@@ -224,9 +224,8 @@ void Lessor::answer(std::int64_t id, bool renews, const TtlCallback& callback) {
         [this, id, renews, callback] { confirmed(id, renews, callback); });
     return;
   }
-  if (renews && at->second.remaining > 0) {
-    at->second.known = loop_.now();  // prevents a new checkpoint while the old one is removed
-    remove_checkpoint_and_renew(id, callback);
+  if (renews && (at->second.remaining > 0 || at->second.checkpoint_proposed != kNever)) {
+    remove_checkpoint_and_renew(id, at->second, callback);
     return;
   }
   callback(time_of(id, at->second, renews));
@@ -245,22 +244,28 @@ LeaseTtl Lessor::time_of(std::int64_t id, MeasuredLease& lease, bool renews) {
 
 // Renews a lease that has a checkpoint. Removes the checkpoint before the client gets the response,
 // because the next leader would otherwise continue with the shorter TTL.
-void Lessor::remove_checkpoint_and_renew(std::int64_t id, const TtlCallback& callback) {
+void Lessor::remove_checkpoint_and_renew(std::int64_t id, MeasuredLease& lease,
+                                         const TtlCallback& callback) {
   QUORATE_ASSERT(measuring_);
+  lease.known = loop_.now();  // delays the next checkpoint, which would need another removal
   backend_.propose_as_leader(
       {server_caller(), kv::LeaseCheckpointRequest{{{id, 0}}}},
-      [this, id, callback](const rpc::Status& status, const kv::StoreOutcome&) {
-        if (status.ok()) {
-          confirmed(id, true, callback);
-        } else {
+      [this, id, callback, removed = lease.checkpoint_proposed](const rpc::Status& status,
+                                                                const kv::StoreOutcome&) {
+        if (!status.ok()) {
           callback(std::nullopt);
+          return;
         }
+        const auto at = leases_.find(id);
+        if (at != leases_.end() && at->second.checkpoint_proposed == removed) {
+          at->second.checkpoint_proposed = kNever;
+        }
+        confirmed(id, true, callback);
       });
 }
 
 // Continues the scan of all leases, which extends outdated ones and writes checkpoints for long
-// ones. The remaining TTL is rounded up, because a lease must not end early. `lease.remaining`
-// changes even if the proposal fails, because the command may still be applied.
+// ones. The remaining TTL is rounded up, because a lease must not end early.
 void Lessor::scan_some(Instant now) {
   if (!measuring_) {
     return;
@@ -274,9 +279,9 @@ void Lessor::scan_some(Instant now) {
     const Duration left = lease.ends - now;
     if (writes_checkpoints && !lease.revoking && left > limits_.checkpoint_interval &&
         lease.known + limits_.checkpoint_interval <= now) {
-      lease.remaining = seconds_of(left + std::chrono::seconds{1} - Duration{1});
       lease.known = now;
-      notes.leases.push_back({id, lease.remaining});
+      lease.checkpoint_proposed = now;
+      notes.leases.push_back({id, seconds_of(left + std::chrono::seconds{1} - Duration{1})});
     }
   }
   if (next != leases_.end()) {

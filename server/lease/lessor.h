@@ -83,13 +83,16 @@ class Lessor {
  private:
   struct MeasuredLease {
     std::int64_t granted = 0;
-    std::int64_t remaining = 0;    // TTL at the last checkpoint; 0: the full TTL
+    std::int64_t remaining = 0;    // TTL at the last applied checkpoint; 0: the full TTL
     Instant ends = kNever;         // kNever: this member does not measure it
     bool revoking = false;         // a revocation was proposed
     bool outcome_unknown = false;  // the outcome of the revocation is unknown, so it is repeated
     Instant known;                 // time of the last renewal or checkpoint
     Instant revoke_at = kNever;    // its time in `expiries_`; after a failure, later than `ends`
     std::uint64_t epoch = 0;       // if this is not `epoch_`, only the two TTLs are valid
+    // When this member proposed a checkpoint that it has not removed since, or kNever. The store
+    // may still apply this checkpoint, or never.
+    Instant checkpoint_proposed = kNever;
   };
   using Expiry = std::pair<Instant, std::int64_t>;
   using DelayedRequest = std::function<void()>;
@@ -98,7 +101,8 @@ class Lessor {
   void confirmed(std::int64_t id, bool renews, const TtlCallback& callback);
   void answer(std::int64_t id, bool renews, const TtlCallback& callback);
   LeaseTtl time_of(std::int64_t id, MeasuredLease& lease, bool renews);
-  void remove_checkpoint_and_renew(std::int64_t id, const TtlCallback& callback);
+  void remove_checkpoint_and_renew(std::int64_t id, MeasuredLease& lease,
+                                   const TtlCallback& callback);
   void extend(std::int64_t id, MeasuredLease& lease, Instant now);
   void extend_if_outdated(std::int64_t id, MeasuredLease& lease, Instant now);
   void schedule_revocation(std::int64_t id, MeasuredLease& lease, Instant at);

@@ -117,6 +117,30 @@ TEST_F(LessorTest, NoCheckpointIsWrittenWhileARenewalRemovesTheOldOne) {
   EXPECT_EQ(left(), kHalfAnHour);
 }
 
+TEST_F(LessorTest, AFormerLeaderDoesNotUseItsLostCheckpointWhenItLeadsAgain) {
+  begin(minutes{5});
+  backend.hold();
+  pass(minutes{6});
+  backend.let_go(fault::kNoLeader);
+  lead(1);
+  EXPECT_EQ(renewed(), kHalfAnHour);
+  lead(0);
+  EXPECT_EQ(left(), kHalfAnHour);
+}
+
+TEST_F(LessorTest, ARenewalAlsoRemovesACheckpointThatIsNotAppliedYet) {
+  begin(minutes{5});
+  backend.hold();
+  pass(minutes{6});
+  std::optional<LeaseTtl> reported;
+  members[leader]->lessor.renew(kLease, [&](auto time) { reported = time; });
+  EXPECT_FALSE(reported.has_value());
+  backend.let_go();
+  EXPECT_TRUE(reported.has_value());
+  lead(1);
+  EXPECT_EQ(left(), kHalfAnHour);
+}
+
 // The revocation may fail, so the leader must not yet tell the client that the lease has ended.
 TEST_F(LessorTest, ARenewalIsAnsweredWhenTheOutcomeOfTheRevocationIsKnown) {
   begin(Duration{0});
