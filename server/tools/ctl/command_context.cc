@@ -140,7 +140,7 @@ rpc::Status Context::log_in(client::ClusterClient& client) {
       user_.emplace(user, ask_password("Password: "));
     }
   }
-  const rpc::Status status = authenticate(client, command_timeout());
+  rpc::Status status = authenticate(client, command_timeout());
   // If authentication is disabled, the client needs no token.
   if (status.message == "etcdserver: authentication is not enabled") {
     return {};
@@ -211,8 +211,7 @@ rpc::Status Context::log_in_and_call(client::ClusterClient& client, const char* 
       return status;
     }
   }
-  const rpc::Status login = log_in(client);
-  if (!login.ok()) {
+  if (rpc::Status login = log_in(client); !login.ok()) {
     return login;
   }
   return try_call(client, path, request, answer, kind);
