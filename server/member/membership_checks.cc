@@ -19,6 +19,9 @@ namespace quorate::server {
 namespace {
 
 constexpr Duration kQueryTimeout = std::chrono::seconds{1};
+// Nothing waits for the query about a removal, so it has time for several round trips on slow
+// links.
+constexpr Duration kRemovalQueryTimeout = std::chrono::seconds{5};
 // After this time without a leader, this member queries the others.
 constexpr Duration kLeaderlessBeforeQuery = std::chrono::seconds{3};
 
@@ -313,7 +316,7 @@ void MembershipChecks::check_membership(
   leaderless_since_ = now;
   const auto addresses = known.voters.empty() ? named_others(config_)
                                               : addresses_except(config_.self, Members::of(known));
-  query(addresses, kStoreGroup, kQueryTimeout, [this, status, done](auto answers) {
+  query(addresses, kStoreGroup, kRemovalQueryTimeout, [this, status, done](auto answers) {
     if (status.configuration.contains(config_.self)) {
       drop_reports_of_strangers(answers, status.configuration, config_, env_.files());
     }

@@ -291,6 +291,21 @@ TEST_F(SelfHealing, ARemovedMemberReturnsOnlyAfterMemberAdd) {
   EXPECT_TRUE(until_serving(3)) << log;
 }
 
+TEST_F(SelfHealing, AMemberThatWasRemovedWhileItWasDownStopsDespiteSlowLinks) {
+  found_three();
+  shared.may_be_removed.insert("n3");
+  const NodeId removed = backend(3).self();
+  machine(3).kill();
+  change({server::MemberChange::ChangeKind::kRemove, removed, {}});
+  for (const std::size_t other : {1, 2}) {
+    world.network().link(machine(3), machine(other)).delay = std::chrono::milliseconds{800};
+    world.network().link(machine(other), machine(3)).delay = std::chrono::milliseconds{800};
+  }
+  start({3});
+  world.run_for(std::chrono::seconds{20});
+  EXPECT_THAT(log, testing::HasSubstr("log of n3: the member has been permanently removed"));
+}
+
 TEST_F(SelfHealing, TheFourthLossWithinAnHourNeedsAnOperator) {
   found_three();
   for (int loss = 1; loss <= 3; ++loss) {
