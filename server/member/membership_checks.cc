@@ -19,8 +19,8 @@ namespace quorate::server {
 namespace {
 
 constexpr Duration kQueryTimeout = std::chrono::seconds{1};
-// Nothing waits for the query about a removal, so it has time for several round trips on slow
-// links.
+// The timeout for asking the others whether this member was removed. The query runs in the
+// background, and needs several round trips, which can take seconds on slow links.
 constexpr Duration kRemovalQueryTimeout = std::chrono::seconds{5};
 // After this time without a leader, this member queries the others.
 constexpr Duration kLeaderlessBeforeQuery = std::chrono::seconds{3};
