@@ -18,8 +18,6 @@ TINY = "--nodes 1000 --pods 1000"
 # Debian's RocksDB is not instrumented. ThreadSanitizer sees its calls of functions such as memcmp(), but not the
 # atomic operations that order them. A file of suppressions would also hide the races in Quorate's callbacks.
 ACCESS_BY_ROCKSDB = re.compile(r" of size \d+ at \w+ by .*\n +#0 \w+ .*\n +#1 .*\(lib(rocksdb|lz4)\.so")
-# The same atomic operations order the destruction of a table's file after the last read of this file.
-DESTRUCTION_BY_ROCKSDB = re.compile(r"TableFile::~TableFile\(\) .*\n +#\d+ .*\(librocksdb\.so")
 
 
 def measure(quorate_lab, options):
@@ -155,7 +153,7 @@ def test_resources_without_writes_do_not_stop_the_compactions(quorate_lab):
 def assert_no_reports(folder):
     reports = [report for file in folder.glob("report.*") for report in file.read_text().split("=" * 18)
                if re.search(r"ThreadSanitizer:(?! reported)", report)
-               and not ("data race" in report and (ACCESS_BY_ROCKSDB.search(report) or DESTRUCTION_BY_ROCKSDB.search(report)))]
+               and not ("data race" in report and ACCESS_BY_ROCKSDB.search(report))]
     if reports:
         pytest.fail("".join(reports))
 
