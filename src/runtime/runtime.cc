@@ -145,7 +145,7 @@ Result<std::unique_ptr<PeerTransport>> Runtime::Parts::open_transport() {
   settings.on_refusal = options.on_refusal;
   settings.note = [this](const RuntimeEvent& event) { report_event(observer, event); };
   settings.remember = [this](std::string text) {
-    workers.post_to_reader({GroupId{}, SaveKnownPeers{std::move(text)}});
+    workers.log_writer().save_known_peers(std::move(text));
   };
   return TcpPeerTransport::open(env, *actor, std::move(settings), storage.known_peers, driver);
 }

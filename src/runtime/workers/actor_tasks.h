@@ -300,15 +300,12 @@ struct RestartReplica {
 };
 // Starts the daily verification of all snapshots.
 struct VerifySnapshots {};
-struct SaveKnownPeers {
-  std::string text;
-};
 // Returns unused memory of the process to the operating system.
 struct ReleaseMemory {};
 struct DiskReaderTask {
   GroupId group;
   std::variant<ReadEntries, OfferSnapshot, SendSnapshotPiece, SendLostEntry, OfferNewestSnapshot,
-               MaintainLog, RestartReplica, VerifySnapshots, SaveKnownPeers, ReleaseMemory>
+               MaintainLog, RestartReplica, VerifySnapshots, ReleaseMemory>
       what;
 };
 

@@ -6,7 +6,6 @@
 
 #include "base/overloaded.h"
 #include "base/vector_reuse.h"
-#include "runtime/peers/known_peer_incarnations.h"
 
 namespace quorate {
 namespace {
@@ -86,7 +85,6 @@ void DiskReader::handle(DiskReaderTask& task) {
                         [&](MaintainLog& it) { on_maintain_log(task, it); },
                         [&](RestartReplica& it) { on_restart_replica(task, it); },
                         [&](VerifySnapshots& it) { on_verify_snapshots(task, it); },
-                        [&](SaveKnownPeers& it) { on_save_known_peers(task, it); },
                         [&](ReleaseMemory& it) { on_release_memory(task, it); }},
              task.what);
 }
@@ -531,14 +529,6 @@ void DiskReader::on_maintain_log(const DiskReaderTask& /*task*/, MaintainLog& /*
   } else if (!maintained) {
     log_note(observer_, "the maintenance of the log has failed",
              {{"error", maintained.error().message}});
-  }
-}
-
-void DiskReader::on_save_known_peers(const DiskReaderTask& /*task*/, SaveKnownPeers& peers) {
-  const std::string path = env::join(wal_.directory().path(), kKnownPeersFile);
-  if (const auto saved = KnownPeers::save(env_.files(), path, peers.text); !saved) {
-    log_note(observer_, "the list of known nodes could not be saved",
-             {{"error", saved.error().message}});
   }
 }
 

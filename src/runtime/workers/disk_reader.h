@@ -110,7 +110,6 @@ class DiskReader {
   void on_maintain_log(const DiskReaderTask& task, MaintainLog& maintain);
   void on_restart_replica(const DiskReaderTask& task, RestartReplica& restart);
   void on_verify_snapshots(const DiskReaderTask& task, VerifySnapshots& inspect);
-  void on_save_known_peers(const DiskReaderTask& task, SaveKnownPeers& peers);
   void on_release_memory(const DiskReaderTask& task, ReleaseMemory& release);
 
   env::Env& env_;

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/vector_reuse.h"
+#include "runtime/peers/known_peer_incarnations.h"
 
 namespace quorate {
 namespace {
@@ -62,6 +63,7 @@ void LogWriter::work() {
   waiting_.insert(waiting_.end(), std::make_move_iterator(incoming_.begin()),
                   std::make_move_iterator(incoming_.end()));
   recycle(incoming_);
+  write_known_peers();
   repair_mailbox_.take(repair_tasks_);
   if (!broken_ && !repair_tasks_.empty()) {
     run_repairs();
@@ -102,6 +104,20 @@ void LogWriter::work() {
   }
   if (wal_.needs_maintenance()) {
     request_maintenance_();
+  }
+}
+
+// Each list contains the earlier ones, so only the newest is written.
+void LogWriter::write_known_peers() {
+  std::vector<std::string> lists;
+  peers_mailbox_.take(lists);
+  if (lists.empty()) {
+    return;
+  }
+  const std::string path = env::join(wal_.directory().path(), kKnownPeersFile);
+  if (const auto saved = KnownPeers::save(env_.files(), path, lists.back()); !saved) {
+    log_note(observer_, "the list of known nodes could not be saved",
+             {{"error", saved.error().message}});
   }
 }
 

@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 #include <span>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -34,6 +35,10 @@ class LogWriter {
   // Adds tasks, which are written in their order. Empties `tasks`. Thread-safe.
   void put_all(std::vector<wal::GroupWrite>& tasks) { mailbox_.put_all(tasks, *actor_); }
   void repair_all(std::vector<RepairTask>& tasks) { repair_mailbox_.put_all(tasks, *actor_); }
+  // Saves the list of known peers before any task that is added later. So a node that has voted for
+  // a peer, or has acknowledged its entries, still knows its incarnation after a crash (rule 13).
+  // Thread-safe.
+  void save_known_peers(std::string text) { peers_mailbox_.put(std::move(text), *actor_); }
   [[nodiscard]] std::uint64_t syncs() const { return syncs_.load(std::memory_order_relaxed); }
   // Ends the actor, and appends an end marker. Tasks that were not written yet are lost, as in a
   // crash. Blocks while the disk hangs.
@@ -41,6 +46,7 @@ class LogWriter {
 
  private:
   void work();
+  void write_known_peers();
   // Writes and syncs the oldest tasks. Returns how many of them are durable now.
   std::size_t write();
   [[nodiscard]] std::span<const wal::GroupWrite> next_writes() const;
@@ -63,6 +69,7 @@ class LogWriter {
   RuntimeObserver* observer_;
   env::Mailbox<wal::GroupWrite> mailbox_;
   env::Mailbox<RepairTask> repair_mailbox_;
+  env::Mailbox<std::string> peers_mailbox_;
   std::vector<wal::GroupWrite> incoming_;
   std::vector<RepairTask> repair_tasks_;
   std::vector<wal::GroupWrite> waiting_;

@@ -429,6 +429,25 @@ TEST_F(NodeRules, Rule13AWipedNodeIsRefusedByMembersThatHaveNeverMetIt) {
   EXPECT_EQ(get(leader(), "a"), "2");
 }
 
+// The disk of node 2 is slow to replace a file, but quick to append to the log.
+TEST_F(NodeRules, Rule13ANodeSavesTheIncarnationOfAPeerBeforeItAcknowledgesAnEntry) {
+  world.network().isolate(machine(0));
+  world.network().isolate(machine(2));
+  world.run_for(1s);
+  const auto usual = std::exchange(machine(2).disk().behavior().name, {2s, 2s, 0});
+  world.network().heal();
+  world.network().isolate(machine(0));
+  put_until_done("a", "1");
+  machine(1).crash(Survival::kNone);
+  machine(1).wipe();
+  machine(2).crash(Survival::kNone);
+  machine(2).disk().behavior().name = usual;
+  start(1);
+  start(2);
+  world.run_for(5s);
+  EXPECT_TRUE(noted("has lost its disk"));
+}
+
 // The nodes reconnect before a heartbeat is missed, so no election may begin.
 TEST_F(NodeRules, RepeatedConnectionResetsDoNotCauseAnElection) {
   put_until_done("a", "1");
