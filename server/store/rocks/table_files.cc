@@ -4,6 +4,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <cstring>
@@ -11,6 +12,7 @@
 #include <string>
 #include <utility>
 
+#include "base/assert.h"
 #include "env/posix/descriptor.h"
 
 namespace quorate::kv {
@@ -25,14 +27,20 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
  public:
   TableFile(env::Descriptor file, std::string path)
       : file_(std::move(file)), path_(std::move(path)) {}
+  // RocksDB closes a table only after its last read. The counter checks this promise, and shows
+  // the order to ThreadSanitizer, which cannot see into RocksDB.
+  ~TableFile() override { QUORATE_ASSERT(running_reads_ == 0); }
 
   IOStatus Read(std::uint64_t offset, std::size_t size, const rocksdb::IOOptions& options,
                 rocksdb::Slice* result, char* scratch,
                 rocksdb::IODebugContext* /*debug*/) const override {
     const std::span<char> into{scratch, size};
     *result = {scratch, 0};
-    return may_wait(options) ? read(static_cast<off_t>(offset), into, *result)
-                             : read_cached(static_cast<off_t>(offset), into, *result);
+    ++running_reads_;
+    IOStatus status = may_wait(options) ? read(static_cast<off_t>(offset), into, *result)
+                                        : read_cached(static_cast<off_t>(offset), into, *result);
+    --running_reads_;
+    return status;
   }
 
   IOStatus Prefetch(std::uint64_t offset, std::size_t size, const rocksdb::IOOptions& /*options*/,
@@ -83,6 +91,7 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
 
   const env::Descriptor file_;
   const std::string path_;
+  mutable std::atomic<int> running_reads_{0};
 };
 
 class TableFileSystem final : public rocksdb::FileSystemWrapper {
