@@ -247,11 +247,10 @@ Result<void> apply_setting(const ServeFlag& flag, const std::string& name, const
     }
     return invalid(fmt::format("{} is not supported, because {}", name, flag.help));
   }
-  const auto read = flag.value.read(options, value);
-  if (!read) {
+  if (const auto read = flag.value.read(options, value); !read) {
     return invalid(fmt::format("{}: {}", name, read.error().message));
   }
-  return read;
+  return {};
 }
 
 // Parses a list such as `InitialCorruptCheck=true,LeaseCheckpoint=false`.
