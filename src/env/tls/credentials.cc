@@ -61,11 +61,10 @@ Result<void> check_dates(const std::string& path) {
   if (!certificate) {
     return invalid(path + " contains no certificate in PEM format: " + take_openssl_error());
   }
-  const auto valid = tls::check_dates(certificate.get());
-  if (!valid) {
+  if (const auto valid = tls::check_dates(certificate.get()); !valid) {
     return invalid(path + ": " + valid.error().message);
   }
-  return valid;
+  return {};
 }
 
 // Checks that a file contains at least one CA certificate that is valid now.

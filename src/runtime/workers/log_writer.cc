@@ -262,7 +262,7 @@ Result<void> LogWriter::repair(GroupId group, const Repairs::LogReplacement& by,
 
 Result<void> LogWriter::repair(GroupId /*group*/, const MarkLossesRepaired& /*settle*/,
                                Repairs::LogChange& /*change*/) {
-  const auto done = wal_.mark_losses_repaired();
+  auto done = wal_.mark_losses_repaired();
   must_mark_losses_repaired_ = !done;
   return done;
 }
