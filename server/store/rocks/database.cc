@@ -5,6 +5,7 @@
 #include <rocksdb/convenience.h>
 #include <rocksdb/env.h>
 #include <rocksdb/filter_policy.h>
+#include <rocksdb/flush_block_policy.h>
 #include <rocksdb/options.h>
 #include <rocksdb/table.h>
 #include <rocksdb/version.h>
@@ -35,6 +36,8 @@ constexpr const char* kPagesFamily = "summaries";
 constexpr std::size_t kBufferBytesPerEntry = 64;
 // MultiGet() keeps the block of each value in memory, so it gets only a few keys at a time.
 constexpr std::size_t kKeysPerCall = 32;
+// The blocks of a table are small, because a list reads a block for each of its values.
+constexpr std::size_t kBlockBytes = std::size_t{4} << 10U;
 
 rocksdb::Slice slice(std::string_view text) { return {text.data(), text.size()}; }
 std::string_view text(const rocksdb::Slice& slice) { return {slice.data(), slice.size()}; }
@@ -58,6 +61,33 @@ class UnlockAtSwitch final : public rocksdb::EventListener {
       lock->reset();
     }
   }
+};
+
+// Gives each large value its own block of a table. RocksDB would append it to the current block,
+// and each read of a small value in this block would then read the large one, too.
+class SeparateLargeValues final : public rocksdb::FlushBlockBySizePolicyFactory {
+ public:
+  [[nodiscard]] rocksdb::FlushBlockPolicy* NewFlushBlockPolicy(
+      const rocksdb::BlockBasedTableOptions& options,
+      const rocksdb::BlockBuilder& block) const override {
+    return new Policy{FlushBlockBySizePolicyFactory::NewFlushBlockPolicy(options, block)};
+  }
+
+ private:
+  class Policy final : public rocksdb::FlushBlockPolicy {
+   public:
+    explicit Policy(rocksdb::FlushBlockPolicy* by_size) : by_size_(by_size) {}
+
+    // Returns whether this entry begins a new block. The first entry of a table must not.
+    bool Update(const rocksdb::Slice& key, const rocksdb::Slice& value) override {
+      const bool is_first = std::exchange(is_table_empty_, false);
+      return by_size_->Update(key, value) || (value.size() > kBlockBytes && !is_first);
+    }
+
+   private:
+    const std::unique_ptr<rocksdb::FlushBlockPolicy> by_size_;
+    bool is_table_empty_ = true;
+  };
 };
 
 rocksdb::WriteOptions without_log() {
@@ -97,7 +127,8 @@ rocksdb::ColumnFamilyOptions family_options(std::string_view family, const Rocks
     table.initial_auto_readahead_size = table.max_auto_readahead_size;
   }
   table.block_cache = cache;
-  table.block_size = std::size_t{4} << 10U;  // a list reads a block for each of its values
+  table.block_size = kBlockBytes;
+  table.flush_block_policy_factory = std::make_shared<SeparateLargeValues>();
   // After a compaction, the tables with removals overlap all others. Filters let reads skip them.
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   table.format_version = 5;

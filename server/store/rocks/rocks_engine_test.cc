@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <rocksdb/perf_context.h>
 
 #include <algorithm>
 #include <climits>
@@ -123,6 +124,26 @@ TEST(RocksEngine, AValueInAClosedTableIsReturnedOnlyByReadsThatMayWait) {
     closed += cached ? 0 : 1;
   }
   EXPECT_GT(closed, 0);
+}
+
+TEST(RocksEngine, ReadingASmallValueDoesNotReadItsLargeNeighbours) {
+  const TestFolder location;
+  RocksEngine engine{location / "map"};
+  ASSERT_TRUE(engine.open().has_value());
+  const std::string large = incompressible(100'000);
+  std::vector<std::string> small_keys;
+  for (int i = 100; i < 120; ++i) {
+    ASSERT_TRUE(engine.write(batch_of("r" + std::to_string(i) + "a", large)).has_value());
+    small_keys.push_back("r" + std::to_string(i) + "b");
+    ASSERT_TRUE(engine.write(batch_of(small_keys.back(), "small")).has_value());
+  }
+  ASSERT_TRUE(engine.flush().has_value());
+  rocksdb::SetPerfLevel(rocksdb::PerfLevel::kEnableCount);
+  rocksdb::get_perf_context()->Reset();
+  const auto values = engine.get_many(small_keys).value();
+  EXPECT_THAT(values, ::testing::Each(::testing::Optional(Bytes::copy_of("small"))));
+  EXPECT_GT(rocksdb::get_perf_context()->block_read_byte, 0U);
+  EXPECT_LT(rocksdb::get_perf_context()->block_read_byte, large.size());
 }
 
 std::uintmax_t bytes_in(const std::string& folder) {
