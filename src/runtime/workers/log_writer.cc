@@ -63,7 +63,6 @@ void LogWriter::work() {
   waiting_.insert(waiting_.end(), std::make_move_iterator(incoming_.begin()),
                   std::make_move_iterator(incoming_.end()));
   recycle(incoming_);
-  write_known_peers();
   repair_mailbox_.take(repair_tasks_);
   if (!broken_ && !repair_tasks_.empty()) {
     run_repairs();
@@ -73,13 +72,16 @@ void LogWriter::work() {
     recycle(waiting_);
     return;
   }
+  if (env_.now() < retry_at_) {
+    actor_->alarm(retry_at_);
+    return;
+  }
+  if (!write_known_peers()) {
+    return;
+  }
   if (waiting_.empty()) {
     recycle(waiting_);
     append_end_marker();
-    return;
-  }
-  if (env_.now() < retry_at_) {
-    actor_->alarm(retry_at_);
     return;
   }
   const Instant before = env_.now();
@@ -107,18 +109,22 @@ void LogWriter::work() {
   }
 }
 
-// Each list contains the earlier ones, so only the newest is written.
-void LogWriter::write_known_peers() {
+// Returns whether all lists of known peers are saved. Each list contains the earlier ones.
+bool LogWriter::write_known_peers() {
   std::vector<std::string> lists;
   peers_mailbox_.take(lists);
-  if (lists.empty()) {
-    return;
+  if (!lists.empty()) {
+    unsaved_peers_ = std::move(lists.back());
+  }
+  if (unsaved_peers_.empty()) {
+    return true;
   }
   const std::string path = env::join(wal_.directory().path(), kKnownPeersFile);
-  if (const auto saved = KnownPeers::save(env_.files(), path, lists.back()); !saved) {
-    log_note(observer_, "the list of known nodes could not be saved",
-             {{"error", saved.error().message}});
+  if (!check_written(KnownPeers::save(env_.files(), path, unsaved_peers_))) {
+    return false;
   }
+  unsaved_peers_.clear();
+  return true;
 }
 
 void LogWriter::append_end_marker() {
@@ -153,22 +159,28 @@ std::size_t LogWriter::write() {
   if (done) {
     done = sync(writes);
   }
-  if (done) {
+  return check_written(done) ? writes.size() : 0;
+}
+
+// Returns whether a write has succeeded. Reports the state of the disk if it has changed, and
+// schedules the next attempt if the disk is full.
+bool LogWriter::check_written(const Result<void>& written) {
+  if (written) {
     if (std::exchange(full_, false)) {
       driver_.post(DiskStatus{DiskStatus::DiskState::kHealthy, {}});
     }
-    return writes.size();
+    return true;
   }
-  if (done.error().code == ErrorCode::kExhausted) {
+  if (written.error().code == ErrorCode::kExhausted) {
     if (!std::exchange(full_, true)) {
-      driver_.post(DiskStatus{DiskStatus::DiskState::kFull, done.error().message});
+      driver_.post(DiskStatus{DiskStatus::DiskState::kFull, written.error().message});
     }
     retry_at_ = env_.now() + kRetryWhenFull;
     actor_->alarm(retry_at_);
-    return 0;
+    return false;
   }
-  stop_writing(done.error());
-  return 0;
+  stop_writing(written.error());
+  return false;
 }
 
 Result<void> LogWriter::sync(std::span<const wal::GroupWrite> writes) {

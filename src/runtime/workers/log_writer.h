@@ -35,9 +35,9 @@ class LogWriter {
   // Adds tasks, which are written in their order. Empties `tasks`. Thread-safe.
   void put_all(std::vector<wal::GroupWrite>& tasks) { mailbox_.put_all(tasks, *actor_); }
   void repair_all(std::vector<RepairTask>& tasks) { repair_mailbox_.put_all(tasks, *actor_); }
-  // Saves the list of known peers before any task that is added later. So a node that has voted for
-  // a peer, or has acknowledged its entries, still knows its incarnation after a crash (rule 13).
-  // Thread-safe.
+  // Saves the list of known peers. The tasks of later calls of put_all() wait for it. So a node
+  // that has voted for a peer, or has acknowledged its entries, still knows this peer's incarnation
+  // after a crash (rule 13). Thread-safe.
   void save_known_peers(std::string text) { peers_mailbox_.put(std::move(text), *actor_); }
   [[nodiscard]] std::uint64_t syncs() const { return syncs_.load(std::memory_order_relaxed); }
   // Ends the actor, and appends an end marker. Tasks that were not written yet are lost, as in a
@@ -46,9 +46,10 @@ class LogWriter {
 
  private:
   void work();
-  void write_known_peers();
+  bool write_known_peers();
   // Writes and syncs the oldest tasks. Returns how many of them are durable now.
   std::size_t write();
+  bool check_written(const Result<void>& written);
   [[nodiscard]] std::span<const wal::GroupWrite> next_writes() const;
   Result<void> sync(std::span<const wal::GroupWrite> writes);
   void run_repairs();
@@ -73,6 +74,7 @@ class LogWriter {
   std::vector<wal::GroupWrite> incoming_;
   std::vector<RepairTask> repair_tasks_;
   std::vector<wal::GroupWrite> waiting_;
+  std::string unsaved_peers_;          // the newest list of known peers, until it is saved
   std::vector<DriverTask> completed_;  // reports of durable writes
   std::atomic<std::uint64_t> syncs_{0};
   bool full_ = false;

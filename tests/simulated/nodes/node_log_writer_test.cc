@@ -55,8 +55,8 @@ class LogWriterTest : public ::testing::Test {
     EXPECT_TRUE(world.run_until([&] { return machine.program() != nullptr; }, 1s));
   }
   Writer& writer() { return dynamic_cast<Writer&>(*machine.program()); }
-  // Writes the first entry of each group, and waits until all of them are durable.
-  void write(std::uint64_t groups, const Bytes& payload) {
+  // Adds a task with the first entry of each group.
+  void submit(std::uint64_t groups, const Bytes& payload) {
     std::vector<wal::GroupWrite> tasks;
     for (std::uint64_t group = 1; group <= groups; ++group) {
       Persist persist;
@@ -65,6 +65,10 @@ class LogWriterTest : public ::testing::Test {
       tasks.push_back({std::move(persist), GroupId{group}});
     }
     writer().actor->put_all(tasks);
+  }
+  // Writes the first entry of each group, and waits until all of them are durable.
+  void write(std::uint64_t groups, const Bytes& payload) {
+    submit(groups, payload);
     EXPECT_TRUE(world.run_until([&] { return writer().reported == groups; }, 20s));
   }
   // Records that the losses were repaired. Returns false if the disk is full.
@@ -114,6 +118,18 @@ TEST_F(LogWriterTest, RecordsRepairedLossesWithTheNextWriteIfTheDiskWasFull) {
                 settled += line.find("settled") != std::string::npos ? 1 : 0;
               }).has_value());
   EXPECT_EQ(settled, asked);
+}
+
+// The segment of the log has room for the entry, but the list needs a new file.
+TEST_F(LogWriterTest, Rule13AWriteWaitsUntilTheKnownPeersFitOnTheDisk) {
+  machine.disk().set_quota(machine.disk().used_bytes());
+  writer().actor->save_known_peers("the list");
+  submit(1, Bytes::copy_of("x"));
+  world.run_for(5s);
+  EXPECT_EQ(writer().reported, 0U);
+  machine.disk().set_quota(0);
+  ASSERT_TRUE(world.run_until([&] { return writer().reported == 1; }, 5s));
+  EXPECT_EQ(env::read_all(machine.disk().files(), "/data/peers", 100).value(), "the list");
 }
 
 // The term must rise, because the leader of an older term may still count the deleted copies.
