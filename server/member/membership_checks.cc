@@ -18,10 +18,7 @@
 namespace quorate::server {
 namespace {
 
-constexpr Duration kQueryTimeout = std::chrono::seconds{1};
-// The timeout for asking the others whether this member was removed. The query runs in the
-// background, and needs several round trips, which can take seconds on slow links.
-constexpr Duration kRemovalQueryTimeout = std::chrono::seconds{5};
+constexpr Duration kRestartTimeout = std::chrono::seconds{1};
 // After this time without a leader, this member queries the others.
 constexpr Duration kLeaderlessBeforeQuery = std::chrono::seconds{3};
 
@@ -288,7 +285,7 @@ void MembershipChecks::check_start(const std::function<void(const Result<ServerC
     done(may_start.transform([&config] { return config; }));
   };
   if (!config_.is_first_start) {
-    query(addresses_to_compare(config_, env_.files()), kStoreGroup, kQueryTimeout, evaluate);
+    query(addresses_to_compare(config_, env_.files()), kStoreGroup, kRestartTimeout, evaluate);
   } else if (!config_.joins) {
     query(addresses_except(config_.self, config_.members), GroupId{}, kDiscoveryTimeout, evaluate);
   } else if (const auto others = all_of(config_.others)) {
@@ -316,7 +313,7 @@ void MembershipChecks::check_membership(
   leaderless_since_ = now;
   const auto addresses = known.voters.empty() ? named_others(config_)
                                               : addresses_except(config_.self, Members::of(known));
-  query(addresses, kStoreGroup, kRemovalQueryTimeout, [this, status, done](auto answers) {
+  query(addresses, kStoreGroup, kBackgroundQueryTimeout, [this, status, done](auto answers) {
     if (status.configuration.contains(config_.self)) {
       drop_reports_of_strangers(answers, status.configuration, config_, env_.files());
     }
@@ -333,7 +330,7 @@ void MembershipChecks::check_membership(
 void MembershipChecks::check_cluster_again(
     const std::function<void(const Result<Membership>&)>& done) {
   const auto addresses = addresses_to_compare(config_, env_.files());
-  query(addresses, kStoreGroup, kQueryTimeout, [this, done](const auto& answers) {
+  query(addresses, kStoreGroup, kBackgroundQueryTimeout, [this, done](const auto& answers) {
     const auto has_replied = [](const DiscoveryAnswer& each) { return each.report.has_value(); };
     const Result<void> belongs = compare_clusters(options_, config_, answers);
     if (!belongs && std::ranges::all_of(answers, has_replied)) {

@@ -14,8 +14,9 @@
 namespace quorate::server {
 namespace {
 
-// A member that answers later is asked again, because its handshakes continue to be refused.
-constexpr Duration kReportTimeout = std::chrono::seconds{1};
+// The start waits only this long for reports. A member that answers later is asked again in the
+// background, because its handshakes continue to be refused.
+constexpr Duration kStartTimeout = std::chrono::seconds{1};
 // --force-new-cluster treats a member as lost if it does not answer within this time.
 constexpr Duration kLostAfter = std::chrono::seconds{5};
 // Twice the longest time between two attempts to connect (TransportOptions::max_retry_delay).
@@ -205,7 +206,8 @@ void SplitGuard::ask(const Status& status) {
     end_check();
     return;
   }
-  query(addresses, kReportTimeout, [this](const std::vector<DiscoveryAnswer>& answers) {
+  const Duration timeout = is_deciding_ ? kStartTimeout : kBackgroundQueryTimeout;
+  query(addresses, timeout, [this](const std::vector<DiscoveryAnswer>& answers) {
     // The members may have changed during the query.
     request_status([this, answers](const Status& later) { judge(later, answers); });
   });

@@ -13,6 +13,10 @@
 
 namespace quorate::server {
 
+// The timeout for the queries of a running member. A query needs several round trips, which can
+// take seconds on slow links.
+inline constexpr Duration kBackgroundQueryTimeout = std::chrono::seconds{5};
+
 // Returns whether a member with this configuration has founded its cluster alone, and has never
 // changed the members. The configuration of a restored, converted or forced member has an index
 // above 0.

@@ -303,6 +303,20 @@ TEST(SecondCluster, ExcludedMembersNeverServeAgain) {
   EXPECT_TRUE(hosts.writes(1));
 }
 
+TEST(SecondCluster, ExcludedMembersStopDespiteSlowLinks) {
+  Hosts hosts;
+  force_first_of_three(hosts);
+  for (const int host : {2, 3}) {
+    hosts.world().network().link(hosts.machine(1), hosts.machine(host)).delay = 600ms;
+    hosts.world().network().link(hosts.machine(host), hosts.machine(1)).delay = 600ms;
+    hosts.start(host);
+  }
+  for (const int host : {2, 3}) {
+    ASSERT_TRUE(hosts.stops(host));
+    EXPECT_THAT(hosts.error(host), HasSubstr("was forced to continue without it"));
+  }
+}
+
 TEST(SecondCluster, UnderFaultsOnlyTheExcludedMembersStop) {
   for (std::uint64_t seed = 1; seed <= 12; ++seed) {
     SCOPED_TRACE(seed);
