@@ -167,9 +167,9 @@ TEST(LogRules, ALeaderWithAHangingDiskStaysWhileTheOthersNeedItsVote) {
 TEST(LogRules, ASilentVoterHelpsToReplaceALeaderWithAHangingDisk) {
   Member member = hanging_and_connected();
   member.accept(2, 3);
-  member.pass(unwatched().heartbeat_interval);
-  EXPECT_TRUE(member.leads());
-  member.pass(unwatched().election_timeout);
+  member.pass(4 * unwatched().election_timeout);
+  EXPECT_TRUE(member.leads());  // member 3 may only pause, and its disk may hang, too
+  member.pass(unwatched().election_timeout + unwatched().heartbeat_interval);
   EXPECT_TRUE(member.follows());
   EXPECT_EQ(member.sent<TimeoutNow>(2).size(), 1U);
 }

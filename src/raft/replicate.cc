@@ -117,9 +117,12 @@ void check_quorum(Core& core, Leader& leader, Output& output) {
 
 // Returns whether a new entry tests the disk of a peer. Three kinds of peers do not receive it: a
 // silent peer, which the others may still reach; a peer that first needs data from the leader's
-// disk; and a witness (last_for()).
+// disk; and a witness (last_for()). A short pause is no silence: if the disk of this peer hangs,
+// too, no successor could be elected.
 bool can_probe(const Core& core, const Progress& peer) {
-  const bool is_silent = peer.heard() + core.options.election_timeout <= core.now;
+  constexpr int kTimeoutsUntilSilent = 5;
+  const bool is_silent =
+      peer.heard() + kTimeoutsUntilSilent * core.options.election_timeout <= core.now;
   const bool needs_disk =
       peer.pace() == ProgressState::kSnapshot || peer.next() < core.log.window_first();
   const bool is_witness = core.is_witness(peer.id()) && peer.pace() == ProgressState::kReplicate;
