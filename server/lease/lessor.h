@@ -89,7 +89,7 @@ class Lessor {
     bool outcome_unknown = false;  // the outcome of the revocation is unknown, so it is repeated
     Instant known;                 // time of the last renewal or checkpoint
     Instant revoke_at = kNever;    // its time in `expiries_`; after a failure, later than `ends`
-    std::uint64_t epoch = 0;       // if this is not `epoch_`, only the two TTLs are valid
+    std::uint64_t epoch = 0;       // if this is not `epoch_`, the five fields above are invalid
     // When this member proposed a checkpoint that it has not removed since, or kNever. The store
     // may still apply this checkpoint, or never.
     Instant checkpoint_proposed = kNever;
