@@ -156,7 +156,7 @@ step(ci waits packages ${pytest} tests/packages/packages_test.py tests/packages/
 step(ci waits docs ${pytest} tests/packages/docs)
 step(ci waits signature ${pytest} tests/release/signature_test.py)
 
-# The nightly tests: CI's tests in other builds, and long runs with new seeds. A step takes at most 45 minutes on two cores.
+# The nightly tests: CI's tests in other builds, and long runs with new seeds. A step can take an hour on two cores.
 seeds(runs 50000)
 step(night busy check_random_many ${quorate_lab} check --random ${runs} --jobs ${JOBS})
 seeds(nodes 7200)  # five simulated days
