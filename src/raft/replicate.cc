@@ -117,8 +117,8 @@ void check_quorum(Core& core, Leader& leader, Output& output) {
 
 // Returns whether a new entry tests the disk of a peer. Three kinds of peers do not receive it: a
 // silent peer, which the others may still reach; a peer that first needs data from the leader's
-// disk; and a witness (last_for()). A short pause is no silence: if the disk of this peer hangs,
-// too, no successor could be elected.
+// disk; and a witness (last_for()). A peer counts as silent only after several election timeouts,
+// because a leader that steps down during a short pause of this peer may have no successor.
 bool can_probe(const Core& core, const Progress& peer) {
   constexpr int kTimeoutsUntilSilent = 5;
   const bool is_silent =
