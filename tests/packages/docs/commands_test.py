@@ -88,7 +88,8 @@ class Reader:
                 ends = CLIENT.match(line) or LISTED.match(line)
                 code = process.wait(None if ends else 1 if "serve" in line else self.seconds)
             except subprocess.TimeoutExpired:
-                os.killpg(process.pid, signal.SIGKILL)
+                # After SIGKILL, a benchmark would leave its data directories behind.
+                os.killpg(process.pid, signal.SIGTERM if " bench " in line else signal.SIGKILL)
                 process.wait()
                 return None
             out.seek(0)
