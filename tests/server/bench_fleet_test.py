@@ -184,7 +184,7 @@ def test_a_loaded_cluster_has_no_data_race(quorate_lab, folder, monkeypatch, req
 @pytest.mark.night
 def test_no_operation_causes_an_election_with_eight_gigabytes(quorate_lab):
     results = measure(quorate_lab, "--servers quorate --nodes 20000 --pods 2000000 "
-                      "--steps steady,compact,count,stream,backup,join,restart")
+                      "--steps steady,steady,compact,count,stream,backup,join,restart")
     assert_uninterrupted(results["step"])
 
 
