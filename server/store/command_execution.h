@@ -69,7 +69,7 @@ struct StoreState {
   Leases& leases;
   Auth& auth;
   ClusterSettings& settings;
-  AppliedBatch* applied;                               // null: do not collect events and notices
+  AppliedBatch* applied = nullptr;                     // null: do not collect events and notices
   ReadBudget read_budget = keys.limits().read_budget;  // for the pairs of the response
 };
 

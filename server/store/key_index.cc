@@ -36,7 +36,7 @@ std::size_t IndexedKey::memory() const {
   // The slots in the tree and the hash table, and the allocator's rounding.
   constexpr std::size_t kOverhead = 36;
   const std::size_t history =
-      older_ ? sizeof(*older_) + older_->capacity() * sizeof(ChangeInfo) : 0;
+      older_ ? sizeof(std::vector<ChangeInfo>) + older_->capacity() * sizeof(ChangeInfo) : 0;
   return kOverhead + sizeof(IndexedKey) + key_size_ + history;
 }
 

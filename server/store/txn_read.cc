@@ -51,8 +51,8 @@ void TxnReader::end_comparison(bool holds) {
   path_.push_back(holds);
   undecided_.pop_back();
   const std::vector<RequestOp>& branch = holds ? txn.success : txn.failure;
-  for (auto each = branch.rbegin(); each != branch.rend(); ++each) {
-    if (const auto* nested = std::get_if<TxnRequest>(&each->request)) {
+  for (std::size_t i = branch.size(); i > 0; --i) {
+    if (const auto* nested = std::get_if<TxnRequest>(&branch[i - 1].request)) {
       undecided_.push_back(nested);
     }
   }

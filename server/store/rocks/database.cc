@@ -54,13 +54,16 @@ class SilentLogger final : public rocksdb::Logger {
 // RocksDB itself makes writers wait until all buffers are switched.
 class UnlockAtSwitch final : public rocksdb::EventListener {
  public:
-  static inline thread_local std::optional<MutexLock>* lock = nullptr;
+  static void set_lock_of_this_thread(std::optional<MutexLock>* lock) { lock_ = lock; }
 
   void OnMemTableSealed(const rocksdb::MemTableInfo& /*table*/) override {
-    if (lock != nullptr) {
-      lock->reset();
+    if (lock_ != nullptr) {
+      lock_->reset();
     }
   }
+
+ private:
+  static inline thread_local std::optional<MutexLock>* lock_ = nullptr;
 };
 
 // Gives each large value its own block of a table. RocksDB would append it to the current block,
@@ -384,9 +387,9 @@ rocksdb::Status Database::compact_family(const rocksdb::CompactRangeOptions& opt
   checkpointer_->wait();  // another checkpoint may just have begun
   rocksdb::Status status = database_->Delete(without_log(), default_family_, {});
   if (status.ok()) {
-    UnlockAtSwitch::lock = &lock;
+    UnlockAtSwitch::set_lock_of_this_thread(&lock);
     status = database_->CompactRange(options, family, nullptr, nullptr);
-    UnlockAtSwitch::lock = nullptr;
+    UnlockAtSwitch::set_lock_of_this_thread(nullptr);
   }
   return status;
 }

@@ -117,8 +117,9 @@ class TableFileSystem final : public rocksdb::FileSystemWrapper {
 
 }  // namespace
 
-std::shared_ptr<rocksdb::FileSystem> with_table_files(std::shared_ptr<rocksdb::FileSystem> base) {
-  return std::make_shared<TableFileSystem>(std::move(base));
+std::shared_ptr<rocksdb::FileSystem> with_table_files(
+    const std::shared_ptr<rocksdb::FileSystem>& base) {
+  return std::make_shared<TableFileSystem>(base);
 }
 
 rocksdb::ReadOptions without_waiting(rocksdb::ReadOptions options) {

@@ -10,7 +10,8 @@
 namespace quorate::kv {
 
 // Returns a file system that reads tables itself, and passes all other calls to `base`.
-std::shared_ptr<rocksdb::FileSystem> with_table_files(std::shared_ptr<rocksdb::FileSystem> base);
+std::shared_ptr<rocksdb::FileSystem> with_table_files(
+    const std::shared_ptr<rocksdb::FileSystem>& base);
 
 // Returns options with which a read fails if it needs a table that is not open, or a block that is
 // in neither RocksDB's cache nor the page cache. In the second case, the kernel begins to read the
