@@ -1,6 +1,7 @@
 #include "server/watch/watch_catch_up.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/assert.h"
 
@@ -36,10 +37,39 @@ void WatchCatchUp::advance(Watch& watch) {
   }
 }
 
+void WatchCatchUp::check_blocked(Instant now) {
+  check_slow_streams(now);
+  std::erase_if(large_chunks_, [&](const SentChunk& each) {
+    return now >= each.deadline || !streams_.contains(each.stream) ||
+           !streams_.is_slow(each.stream);
+  });
+  if (has_memory_for_large_chunk()) {
+    for (const WatchStreamId stream : std::exchange(waiting_for_memory_, {})) {
+      watches_.unblock(stream);
+    }
+  }
+}
+
+Instant WatchCatchUp::next_check(Instant now) const {
+  if (!waiting_for_memory_.empty()) {
+    return now;
+  }
+  return slow_checks_.empty() ? kNever : slow_checks_.begin()->first;
+}
+
+bool WatchCatchUp::has_memory_for_large_chunk() const {
+  std::size_t bytes = 0;
+  for (const SentChunk& each : large_chunks_) {
+    bytes += each.bytes;
+  }
+  return large_chunks_.empty() || bytes < large_limits_.memory;
+}
+
 // The longer a client has been slow, the less often it is checked.
 void WatchCatchUp::check_slow_streams(Instant now) {
   std::multimap<Instant, WatchStreamId> still_slow;
-  while (next_slow_check() <= now && still_slow.size() < limits_.watches_per_turn) {
+  while (!slow_checks_.empty() && slow_checks_.begin()->first <= now &&
+         still_slow.size() < limits_.watches_per_turn) {
     const WatchStreamId stream = slow_checks_.extract(slow_checks_.begin()).mapped();
     if (streams_.contains(stream) && streams_.is_slow(stream)) {
       const Duration pause = std::min((now - slow_since_.at(stream)) / 4, kMaxSlowCheckInterval);
@@ -59,6 +89,7 @@ WatchCatchUp::Round WatchCatchUp::begin_round() {
   if (is_round_running_) {
     return round;
   }
+  round_permits_large_chunks_ = has_memory_for_large_chunk();
   std::size_t key_bytes = 0;
   for (std::size_t i = 0; i < limits_.watches_per_turn && key_bytes < limits_.round_bytes &&
                           round.reads.size() < std::min(watches_.reading(), limits_.round_watches);
@@ -78,18 +109,20 @@ WatchCatchUp::Round WatchCatchUp::begin_round() {
 }
 
 HistoryRead WatchCatchUp::next_read_of(const Watch& watch) const {
-  return {streams_.format_of(watch),
-          watch.as<Watch::ReadingChunk>().view,
-          {.key = watch.spec.key,
-           .range_end = watch.spec.range_end,
-           .from = watch.next(),
-           .no_put = watch.spec.no_put,
-           .no_delete = watch.spec.no_delete,
-           .prev_kv = watch.spec.prev_kv,
-           .max_bytes = limits_.chunk_bytes,
-           .max_changes = limits_.chunk_changes,
-           .previous = limits_.previous},
-          streams_.max_response_bytes(watch.spec.stream)};
+  const std::size_t max_bytes = streams_.max_response_bytes(watch.spec.stream);
+  return {
+      streams_.format_of(watch),
+      watch.as<Watch::ReadingChunk>().view,
+      {.key = watch.spec.key,
+       .range_end = watch.spec.range_end,
+       .from = watch.next(),
+       .no_put = watch.spec.no_put,
+       .no_delete = watch.spec.no_delete,
+       .prev_kv = watch.spec.prev_kv,
+       .max_bytes = limits_.chunk_bytes,
+       .max_changes = limits_.chunk_changes,
+       .previous = limits_.previous},
+      round_permits_large_chunks_ ? max_bytes : std::min(max_bytes, large_limits_.small_response)};
 }
 
 void WatchCatchUp::end_round(const HistoryResults& chunks, bool may_send) {
@@ -113,12 +146,21 @@ void WatchCatchUp::send_chunk(Watch& watch, const Result<EncodedChunk>& chunk) {
     streams_.cancel_compacted(watch, watch.as<Watch::ReadingChunk>().view.compacted);
     return;
   }
+  if (chunk->is_too_large && !round_permits_large_chunks_) {
+    watches_.block(watch);
+    waiting_for_memory_.push_back(watch.spec.stream);
+    return;
+  }
   if (chunk->is_too_large) {
     streams_.cancel(
         watch,
         "the events of one revision exceed --max-response-bytes or "
         "--max-json-response-bytes; watch fewer keys, omit prev_kv, or raise --memory-budget");
     return;
+  }
+  if (chunk->bytes() > large_limits_.small_response) {
+    large_chunks_.push_back(
+        {watch.spec.stream, chunk->bytes(), env_.now() + large_limits_.time_to_send});
   }
   streams_.send_events(watch, chunk->messages, chunk->events);
   watches_.end_chunk(watch, chunk->next, chunk->done);
@@ -127,7 +169,8 @@ void WatchCatchUp::send_chunk(Watch& watch, const Result<EncodedChunk>& chunk) {
 void WatchCatchUp::check_invariants() const {
   QUORATE_ASSERT(slow_checks_.size() == slow_since_.size());
   for (const auto& [key, watch] : watches_) {
-    QUORATE_ASSERT(!watch.is<Watch::Blocked>() || slow_since_.contains(watch.spec.stream));
+    QUORATE_ASSERT(!watch.is<Watch::Blocked>() || slow_since_.contains(watch.spec.stream) ||
+                   std::ranges::count(waiting_for_memory_, watch.spec.stream) > 0);
   }
 }
 

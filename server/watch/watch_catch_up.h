@@ -4,6 +4,10 @@
 // changes since the snapshot from the recent batches. If they are not sufficient, the watch reads
 // another snapshot. The worker reads and encodes only one round of a few chunks before they are
 // sent, however many watches are behind.
+//
+// A chunk contains at least one whole revision, which can be huge after a deletion. Such chunks
+// have the limits of large ranges (LongReadLimits): while those that clients are still receiving
+// fill their share of the memory, a watch with a further one waits. Small chunks do not wait.
 #pragma once
 
 #include <map>
@@ -24,11 +28,12 @@ class WatchCatchUp {
     bool needs_turn = false;  // some watches have lost their places, so work remains
   };
 
-  WatchCatchUp(env::Env& env, Backend& backend, const WatchLimits& limits, WatchSet& watches,
+  WatchCatchUp(env::Env& env, const ServiceContext& context, WatchSet& watches,
                WatchStreams& streams, LiveDelivery& live)
       : env_(env),
-        backend_(backend),
-        limits_(limits),
+        backend_(context.backend),
+        limits_(context.settings.watches),
+        large_limits_(context.settings.long_reads),
         watches_(watches),
         streams_(streams),
         live_(live) {}
@@ -40,28 +45,40 @@ class WatchCatchUp {
   Round begin_round();
   // Sends the chunks of the round. If `may_send` is false, the watches read them again later.
   void end_round(const HistoryResults& chunks, bool may_send);
-  // Unblocks the watches of clients that have room again.
-  void check_slow_streams(Instant now);
-  [[nodiscard]] Instant next_slow_check() const {
-    return slow_checks_.empty() ? kNever : slow_checks_.begin()->first;
-  }
+  // Unblocks the watches that have waited for their client or for memory, and can continue.
+  void check_blocked(Instant now);
+  // Returns the time at which check_blocked() has work again.
+  [[nodiscard]] Instant next_check(Instant now) const;
 
   // Asserts that the stream of each blocked watch will be checked again.
   void check_invariants() const;
 
  private:
+  // A large chunk that a client is receiving.
+  struct SentChunk {
+    WatchStreamId stream = 0;
+    std::size_t bytes = 0;
+    Instant deadline;  // after this time, the chunk no longer delays others
+  };
+
   void advance(Watch& watch);
+  void check_slow_streams(Instant now);
+  [[nodiscard]] bool has_memory_for_large_chunk() const;
   [[nodiscard]] HistoryRead next_read_of(const Watch& watch) const;
   void send_chunk(Watch& watch, const Result<EncodedChunk>& chunk);
 
   env::Env& env_;
   Backend& backend_;
   const WatchLimits& limits_;
+  const LongReadLimits& large_limits_;
   WatchSet& watches_;
   WatchStreams& streams_;
   LiveDelivery& live_;
 
   bool is_round_running_ = false;
+  bool round_permits_large_chunks_ = true;
+  std::vector<SentChunk> large_chunks_;
+  std::vector<WatchStreamId> waiting_for_memory_;
   std::map<WatchStreamId, Instant> slow_since_;
   std::multimap<Instant, WatchStreamId> slow_checks_;  // the next check of each slow stream
 };

@@ -351,5 +351,53 @@ TEST_F(LargeRevisionTest, CancelsOnlyItsWatchIfItExceedsTheLargestResponse) {
   EXPECT_EQ(hub.sizes().watches, 1U);
 }
 
+// One client is receiving a deletion that fills the memory for large chunks. Another one wants it.
+class FullMemoryTest : public LargeRevisionTest {
+ protected:
+  FullMemoryTest() {
+    context.settings.watches.recent_batch_bytes = 5000;
+    context.settings.watches.unsent_bytes = 1000;
+    context.settings.long_reads.small_response = 2000;
+    context.settings.long_reads.memory = 8000;
+    client.read_slowly();
+    delete_under_watch();
+    EXPECT_EQ(hub.sizes().events, 10U);
+    pb::WatchRequest request;
+    request.mutable_create_request()->set_key("a");
+    request.mutable_create_request()->set_range_end("b");
+    request.mutable_create_request()->set_prev_kv(true);
+    request.mutable_create_request()->set_start_revision(backend.store().keys().revision());
+    hub.handle_request(hub.open(waiter.reply()), {}, request);
+    run_hub();
+    EXPECT_EQ(hub.sizes().events, 10U) << "the second watch has not waited";
+  }
+  void run_hub() {
+    for (int i = 0; i < 9; ++i) {
+      env.turn();
+    }
+  }
+
+  TestCall waiter{""};
+};
+
+TEST_F(FullMemoryTest, ALargeRevisionWaitsUntilTheEarlierOneIsReceived) {
+  EXPECT_LT(env.alarm(), env.now() + std::chrono::seconds{1});
+  client.read_all();
+  run_hub();
+  EXPECT_EQ(last_of(waiter).events_size(), 10);
+}
+
+TEST_F(FullMemoryTest, AStalledClientDelaysOthersOnlyForAWhile) {
+  env.pass(context.settings.long_reads.time_to_send);
+  run_hub();
+  EXPECT_EQ(last_of(waiter).events_size(), 10);
+}
+
+TEST_F(FullMemoryTest, ASmallRevisionDoesNotWait) {
+  TestCall other{""};
+  watch(other, "a0", backend.store().keys().revision());
+  EXPECT_EQ(last_of(other).events_size(), 1);
+}
+
 }  // namespace
 }  // namespace quorate::server

@@ -1,5 +1,6 @@
 #include "server/watch/watch_encoding.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <utility>
 
@@ -9,6 +10,10 @@
 
 namespace quorate::server {
 namespace {
+
+// Before a larger response is built, the allocator returns its freed memory to Linux. It may still
+// hold the responses of other watches, and often cannot reuse their memory for this one.
+constexpr std::size_t kHugeResponseBytes = std::size_t{8} << 20U;
 
 // EventEncoder: receives all events twice, in the same order. plan() divides them into messages and
 // learns their sizes, so that write() needs neither a growing buffer nor an object for each event.
@@ -89,16 +94,25 @@ std::vector<Bytes> encode_events(WatchFormat format, const WatchLimits& limits,
   return encoder.take_messages();
 }
 
-Result<EncodedChunk> encode_history(WatchFormat format, const WatchLimits& limits,
+std::size_t EncodedChunk::bytes() const {
+  std::size_t sum = 0;
+  for (const Bytes& message : messages) {
+    sum += message.size();
+  }
+  return sum;
+}
+
+Result<EncodedChunk> encode_history(env::Env& env, WatchFormat format, const WatchLimits& limits,
                                     const kv::StoreView& view, const kv::HistoryRequest& request,
                                     std::size_t max_response_bytes) {
   const auto chunk = kv::read_history(view, request);
   QUORATE_RETURN_IF_ERROR(chunk);
   EncodedChunk encoded{chunk->compacted, chunk->next, chunk->done};
   EventEncoder encoder{std::move(format), limits};
+  std::size_t largest = 0;
   const auto plan = [&](const kv::ChangeEvent& event) {
-    encoded.is_too_large = encoder.plan(event) > max_response_bytes;
-    return !encoded.is_too_large;
+    largest = std::max(largest, encoder.plan(event));
+    return largest <= max_response_bytes;
   };
   const auto write = [&](const kv::ChangeEvent& event) {
     encoder.write(event);
@@ -106,7 +120,11 @@ Result<EncodedChunk> encode_history(WatchFormat format, const WatchLimits& limit
     return true;
   };
   QUORATE_RETURN_IF_ERROR(kv::visit_events(view, request, *chunk, plan));
+  encoded.is_too_large = largest > max_response_bytes;
   if (!encoded.is_too_large) {
+    if (largest > kHugeResponseBytes) {
+      env.release_memory();
+    }
     QUORATE_RETURN_IF_ERROR(kv::visit_events(view, request, *chunk, write));
     encoded.messages = encoder.take_messages();
   }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "env/env.h"
 #include "server/api/settings.h"
 #include "server/proto/watch.pb.h"
 #include "server/store/watch_history.h"
@@ -33,11 +34,14 @@ struct EncodedChunk {
   bool is_too_large = false;  // a response would exceed the limit, so there are no messages
   std::vector<Bytes> messages = {};
   std::size_t events = 0;
+
+  // Returns the size of all messages.
+  [[nodiscard]] std::size_t bytes() const;
 };
 
 // Reads and encodes the next chunk. A large revision is in memory only as its messages. No response
 // has more than `max_response_bytes` in all its fragments.
-Result<EncodedChunk> encode_history(WatchFormat format, const WatchLimits& limits,
+Result<EncodedChunk> encode_history(env::Env& env, WatchFormat format, const WatchLimits& limits,
                                     const kv::StoreView& view, const kv::HistoryRequest& request,
                                     std::size_t max_response_bytes);
 

@@ -22,7 +22,8 @@ WatchHub::WatchHub(env::Env& env, ServiceContext& context, env::Worker& reader)
       backend_(context.backend),
       reader_(reader),
       limits_(context.settings.watches),
-      streams_(env, context, limits_, watches_, feed_) {
+      streams_(env, context, limits_, watches_, feed_),
+      catch_up_(env, context, watches_, streams_, live_) {
   actor_ = env_.start_actor("watches", [this] { work(); });
 }
 
@@ -58,7 +59,7 @@ void WatchHub::work() {
     closed_streams_.pop_front();
   }
   const Instant now = env_.now();
-  catch_up_.check_slow_streams(now);
+  catch_up_.check_blocked(now);
   const bool more = (knows_permissions() && catch_up_.advance_some()) || !closed_streams_.empty();
   read_history();
   if (env_.now() >= next_store_read_) {
@@ -67,7 +68,7 @@ void WatchHub::work() {
   }
   streams_.end_turn(now);
   const bool idle = watches_.runnable() == 0 && streams_.waiting() == 0 && !rules_changed_;
-  const Instant retry_at = std::max(idle ? catch_up_.next_slow_check() : now, now + kRetryInterval);
+  const Instant retry_at = std::max(idle ? catch_up_.next_check(now) : now, now + kRetryInterval);
   actor_->alarm(more ? now : std::min(retry_at, streams_.next_notice()));
   if (limits_.checks_invariants) {
     check_invariants();
@@ -235,7 +236,7 @@ void WatchHub::read_history() {
   }
   if (!round.reads.empty()) {
     reader_.run([this, reads = std::move(round.reads)] {
-      post([this, chunks = read_chunks(reads, limits_)] {
+      post([this, chunks = read_chunks(env_, reads, limits_)] {
         catch_up_.end_round(chunks, knows_permissions());
       });
     });

@@ -118,7 +118,7 @@ class WatchHub {
   WatchSet watches_;
   WatchStreams streams_;
   LiveDelivery live_{limits_, watches_, streams_, feed_};
-  WatchCatchUp catch_up_{env_, backend_, limits_, watches_, streams_, live_};
+  WatchCatchUp catch_up_;
   EarlyRequests early_requests_;
 
   std::deque<WatchStreamId> closed_streams_;  // their watches are not all removed yet

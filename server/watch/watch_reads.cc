@@ -45,18 +45,17 @@ std::vector<WatchKey> find_denied_watches(const kv::Auth& auth,
   return denied;
 }
 
-HistoryResults read_chunks(std::span<const HistoryRead> reads, const WatchLimits& limits) {
+HistoryResults read_chunks(env::Env& env, std::span<const HistoryRead> reads,
+                           const WatchLimits& limits) {
   HistoryResults chunks;
   for (std::size_t bytes = 0; chunks.size() < reads.size() && bytes < limits.round_bytes;) {
     const HistoryRead& read = reads[chunks.size()];
     chunks.push_back(
-        encode_history(read.format, limits, read.view, read.request, read.max_response_bytes));
+        encode_history(env, read.format, limits, read.view, read.request, read.max_response_bytes));
     if (!chunks.back() || chunks.back()->is_too_large) {
       break;
     }
-    for (const Bytes& message : chunks.back()->messages) {
-      bytes += message.size();
-    }
+    bytes += chunks.back()->bytes();
   }
   return chunks;
 }

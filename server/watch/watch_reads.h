@@ -51,6 +51,7 @@ struct HistoryRead {
 };
 using HistoryResults = std::vector<Result<EncodedChunk>>;
 // Returns the chunks for the first reads, in order, up to the size of a round. Runs on the worker.
-HistoryResults read_chunks(std::span<const HistoryRead> reads, const WatchLimits& limits);
+HistoryResults read_chunks(env::Env& env, std::span<const HistoryRead> reads,
+                           const WatchLimits& limits);
 
 }  // namespace quorate::server

@@ -127,7 +127,8 @@ void WatchSet::all_fall_behind(std::int64_t complete_revision, ResumeFrom from) 
 
 void WatchSet::block(Watch& watch) {
   const auto* behind = std::get_if<Watch::Behind>(&watch.state_);
-  QUORATE_ASSERT(behind != nullptr || watch.is<Watch::BetweenChunks>());
+  QUORATE_ASSERT(behind != nullptr || watch.is<Watch::BetweenChunks>() ||
+                 watch.is<Watch::ReadingChunk>());
   watch.state_ = Watch::Blocked{behind != nullptr ? behind->from : ResumeFrom::kHistory};
   remove_from_table(watch);
   blocked_.emplace(watch.spec.stream, watch.key);

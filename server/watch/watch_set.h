@@ -9,6 +9,8 @@
 //                    v         |              v                 |
 //                  Live <--> [             Behind            ] <+
 //
+// A watch also goes from ReadingChunk to Blocked if there is no memory for its next revision.
+//
 // A watch that is not live keeps no events, but only the revision at which it continues. So it
 // receives each event once and in order. A watch can be removed in any state.
 #pragma once
@@ -72,8 +74,8 @@ class Watch {
   struct Behind {
     ResumeFrom from;
   };
-  // The watch causes no work until its client has read more. It has no snapshot, because the client
-  // may take long, and a snapshot keeps compacted data alive.
+  // The watch causes no work until its client has read more, or until there is memory for its next
+  // revision. It has no snapshot, because this may take long, and a snapshot keeps compacted data.
   struct Blocked {
     ResumeFrom from;
   };
@@ -159,7 +161,7 @@ class WatchSet {
   // `complete_revision`.
   void fall_behind(Watch& watch, std::int64_t complete_revision, ResumeFrom from);
   void all_fall_behind(std::int64_t complete_revision, ResumeFrom from);
-  // Pauses the watch of a slow client (Behind or BetweenChunks -> Blocked).
+  // Pauses the watch (Behind, BetweenChunks or ReadingChunk -> Blocked).
   void block(Watch& watch);
   // Resumes all blocked watches of the stream (Blocked -> Behind).
   void unblock(WatchStreamId stream);

@@ -104,6 +104,26 @@ def test_large_lists_and_resuming_watches_stay_within_the_budget(cluster):
     assert member.memory() < 512 * MIB  # this peak includes the program's file, and so exceeds the anonymous memory
 
 
+def test_the_watches_of_a_large_deletion_stay_within_the_budget(cluster):
+    member = cluster.start_single("--memory-budget=256MiB")
+    size, watch_count = 70, 6
+    fill(member, range(size * KEYS_PER_MIB), KEYS_PER_MIB)
+    deletion = member.call("kv/deleterange", key=encoded("k"), range_end=encoded("l"))
+    request = {**keys_of(size), "start_revision": int(deletion["header"]["revision"]), "prev_kv": True}
+    watches = [Call(member, "Watch.Watch", create_request=request) for _ in range(watch_count)]
+    until(lambda: member.metric("etcd_network_client_grpc_sent_bytes_total") > size * MIB, "a watch has its response")
+    wait_until_nothing_more_is_sent(member)
+
+    def deleted_bytes(call):
+        with contextlib.closing(call.responses()) as responses:
+            return next(sum(len(event.prev_kv.value) for event in each.events) for each in responses if each.events)
+
+    with ThreadPoolExecutor(watch_count) as threads:
+        assert list(threads.map(deleted_bytes, watches)) == [size * MIB] * watch_count
+    print(f"peak of the resident memory: {member.memory() // MIB} MiB")
+    assert member.memory() < 256 * MIB
+
+
 def test_members_with_different_budgets_apply_all_commands_alike(cluster):
     small, medium, large = cluster.define("abc")
     for member, budget in ((small, "128MiB"), (medium, "512MiB"), (large, "8GiB")):
