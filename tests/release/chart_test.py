@@ -44,6 +44,20 @@ def get(words):
     return json.loads(kubectl(f"get {words} -o json"))
 
 
+def delete(*names):
+    """Deletes objects, and waits until they are gone. kubectl's own wait can hang if an object is created again."""
+    def uids():
+        return set(kubectl("get --ignore-not-found -o jsonpath={..metadata.uid}", *names).split())
+
+    old = uids()
+    kubectl("delete --wait=false", *names)
+    poll(f"{names} are deleted", lambda: not old & uids())
+
+
+def delete_all_pods():
+    delete(*kubectl("get pods -o name").split())
+
+
 def check_refusal(output, expected):
     assert expected in output and re.search("error|invalid", output, re.I), output
 
@@ -133,7 +147,7 @@ class Release:
         poll(f"member {words}", lambda: success in self.etcdctl(0, f"member {words}", check=False))
 
     def delete_volumes(self, *numbers):
-        kubectl("delete", *(f"{kind}{self.name}-{number}" for number in numbers for kind in ("pvc/data-", "pod/")))
+        delete(*(f"{kind}{self.name}-{number}" for number in numbers for kind in ("pvc/data-", "pod/")))
 
     def uninstall(self):
         execute("helm", "uninstall", "--ignore-not-found", self.name)
@@ -317,7 +331,7 @@ def test_the_default_cluster_needs_no_command_after_accidents(release):
         writer.check("the loss of a volume", 3)
         assert [name for name, member in release.members().items() if member != before[name]] == ["quorate-0"]
 
-        kubectl("delete pods --all")
+        delete_all_pods()
         writer.check("the deletion of all pods", 3)
 
         check_disruption_budget()
@@ -463,7 +477,7 @@ def test_the_backup_undoes_a_deletion_and_is_restored_only_once(release):
 
     release.delete_volumes(0)
     release.wait_for_rollout(3)
-    kubectl("delete pods --all")
+    delete_all_pods()
     release.wait_for_rollout(3)
     assert release.values_of("key") == ["later"] * 3
 
