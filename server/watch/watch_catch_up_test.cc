@@ -317,7 +317,8 @@ class LargeRevisionTest : public WatchWakesTest {
     request.mutable_create_request()->set_key("a");
     request.mutable_create_request()->set_range_end("b");
     request.mutable_create_request()->set_prev_kv(true);
-    hub.handle_request(watch(client, "other"), {}, request);
+    client_stream = watch(client, "other");
+    hub.handle_request(client_stream, {}, request);
     env.turn();
     env.turn();
     propose(kv::DeleteRangeRequest{.key = "a", .range_end = "b"});
@@ -329,6 +330,7 @@ class LargeRevisionTest : public WatchWakesTest {
   }
 
   TestCall client{""};
+  WatchStreamId client_stream = 0;
 };
 
 TEST_F(LargeRevisionTest, IsReadInPiecesAndSentInOneResponse) {
@@ -391,6 +393,23 @@ TEST_F(FullMemoryTest, AStalledClientDelaysOthersOnlyForAWhile) {
   env.pass(context.settings.long_reads.time_to_send);
   run_hub();
   EXPECT_EQ(last_of(waiter).events_size(), 10);
+}
+
+TEST_F(FullMemoryTest, AClientThatDisconnectsFreesTheMemory) {
+  client.hang_up();
+  hub.close(client_stream);
+  run_hub();
+  EXPECT_EQ(last_of(waiter).events_size(), 10);
+}
+
+TEST_F(FullMemoryTest, AWaitingWatchLearnsThatItsRevisionWasCompacted) {
+  put("other");
+  const std::int64_t revision = backend.store().keys().revision();
+  propose(kv::CompactRequest{.revision = revision});
+  client.read_all();
+  run_hub();
+  EXPECT_TRUE(last_of(waiter).canceled());
+  EXPECT_EQ(last_of(waiter).compact_revision(), revision);
 }
 
 TEST_F(FullMemoryTest, ASmallRevisionDoesNotWait) {
