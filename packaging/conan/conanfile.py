@@ -32,7 +32,7 @@ class Quorate(ConanFile):
     def export_sources(self):
         for name in ("CMakeLists.txt", "LICENSE"):
             copy(self, name, self._checkout, self.export_sources_folder, excludes="build")
-        for folder in ("cmake", "include", "src", "server/cli", "packaging/library", "web/dist"):
+        for folder in ("cmake", "include", "src", "server", "packaging/library", "web/dist"):
             copy(self, "*", self._checkout / folder, Path(self.export_sources_folder, folder))
 
     def requirements(self):
