@@ -16,6 +16,8 @@ namespace quorate::kv {
 namespace {
 
 constexpr std::size_t kMinRecordBytes = 1024;  // smaller records take as long to read
+// The size of previous values is unknown until some are read, so the first read is short.
+constexpr std::size_t kFirstReadEvents = 4;
 
 Result<ChangeEvent> event_of(const Bytes& record, Revision revision) {
   const auto change = decode_change(record.text());
@@ -39,6 +41,37 @@ Result<std::vector<ChangeEvent>> read_events(const EngineReader& engine,
     events.push_back(std::move(*event));
   }
   return events;
+}
+
+std::size_t previous_size_of(const ChangeEvent& event) {
+  return event.previous ? event.previous->value.size() : 0;
+}
+
+// Reads the events of these changes, a few at a time, until `visit` returns false.
+Result<void> read_each(const StoreView& view, const HistoryRequest& request,
+                       std::span<const Revision> rest,
+                       absl::FunctionRef<bool(ChangeEvent&)> visit) {
+  std::size_t count = request.prev_kv ? kFirstReadEvents : rest.size();
+  while (!rest.empty()) {
+    auto events =
+        read_events(*view.engine,
+                    rest.first(std::min({count, rest.size(), request.previous.records_per_read})));
+    QUORATE_RETURN_IF_ERROR(events);
+    if (request.prev_kv) {
+      QUORATE_RETURN_IF_ERROR(
+          read_previous(*view.engine, view.compacted, *events, {.bytes = SIZE_MAX}));
+    }
+    std::size_t largest = 1;
+    for (ChangeEvent& event : *events) {
+      largest = std::max(largest, previous_size_of(event));
+      if (!visit(event)) {
+        return {};
+      }
+    }
+    rest = rest.subspan(events->size());
+    count = std::max<std::size_t>(request.previous.bytes / largest, 1);
+  }
+  return {};
 }
 
 class ChunkReader {
@@ -65,9 +98,6 @@ class ChunkReader {
     if (!(change.info.is_tombstone() ? request_.no_delete : request_.no_put)) {
       wanted_.push_back(revision);
       bytes_ += change.info.record_size;
-      if (bytes_ + wanted_.size() * kMinRecordBytes <= request_.previous.bytes) {
-        affordable_ = wanted_.size();
-      }
     }
     return true;
   }
@@ -77,16 +107,8 @@ class ChunkReader {
       chunk_.done = true;
       chunk_.next = {view_.revision + 1, 0};
     }
-    auto events =
-        read_events(*view_.engine, std::span{wanted_}.first(std::min(affordable_, wanted_.size())));
-    QUORATE_RETURN_IF_ERROR(events);
-    chunk_.events = std::move(*events);
-    if (request_.prev_kv) {
-      const auto complete =
-          read_previous(*view_.engine, view_.compacted, chunk_.events, request_.previous);
-      QUORATE_RETURN_IF_ERROR(complete);
-      chunk_.events.resize(*complete);
-    }
+    const auto keep_event = [this](ChangeEvent& event) { return keep(std::move(event)); };
+    QUORATE_RETURN_IF_ERROR(read_each(view_, request_, wanted_, keep_event));
     if (chunk_.events.size() < wanted_.size()) {
       shorten();
     }
@@ -94,6 +116,18 @@ class ChunkReader {
   }
 
  private:
+  // Adds an event to the chunk. Returns whether the next wanted change fits into it, too.
+  bool keep(ChangeEvent event) {
+    const std::int64_t main = event.revision.main;
+    previous_bytes_ += previous_size_of(event);
+    memory_ += kMinRecordBytes + event.kv.key.size() + event.kv.value.size();
+    chunk_.events.push_back(std::move(event));
+    const std::size_t next = chunk_.events.size();
+    const bool continues_revision = next < wanted_.size() && wanted_[next].main == main;
+    return memory_ + previous_bytes_ < request_.previous.bytes &&
+           (continues_revision || previous_bytes_ < request_.max_bytes);
+  }
+
   // Ends the chunk with the revision of its last event, and leaves the rest of it unread.
   void shorten() {
     const Revision end{chunk_.events.back().revision.main + 1, 0};
@@ -124,11 +158,12 @@ class ChunkReader {
   const HistoryRequest& request_;
   HistoryChunk& chunk_;
   std::vector<Revision> wanted_;  // the changes that become events
-  std::size_t affordable_ = 1;    // how many of them may be in memory together
   absl::btree_map<std::string, Revision, std::less<>> changed_at_compacted_;
   std::int64_t last_main_ = 0;
   std::size_t examined_ = 0;
-  std::size_t bytes_ = 0;
+  std::size_t bytes_ = 0;           // of the wanted changes
+  std::size_t memory_ = 0;          // of the events in the chunk, without previous values
+  std::size_t previous_bytes_ = 0;  // of their previous values
   bool ended_ = false;
 };
 
@@ -151,19 +186,10 @@ Result<HistoryChunk> read_history(const StoreView& view, const HistoryRequest& r
 Result<void> visit_events(const StoreView& view, const HistoryRequest& request,
                           const HistoryChunk& chunk,
                           absl::FunctionRef<bool(const ChangeEvent&)> visit) {
-  bool continues = std::ranges::all_of(chunk.events, visit);
-  for (std::span rest{chunk.unread}; continues && !rest.empty();) {
-    auto events = read_events(*view.engine,
-                              rest.first(std::min(rest.size(), request.previous.records_per_read)));
-    QUORATE_RETURN_IF_ERROR(events);
-    if (request.prev_kv) {
-      QUORATE_RETURN_IF_ERROR(
-          read_previous(*view.engine, view.compacted, *events, {.bytes = SIZE_MAX}));
-    }
-    continues = std::ranges::all_of(*events, visit);
-    rest = rest.subspan(events->size());
+  if (!std::ranges::all_of(chunk.events, visit)) {
+    return {};
   }
-  return {};
+  return read_each(view, request, chunk.unread, visit);
 }
 
 Result<std::size_t> read_previous(const EngineReader& engine, std::int64_t compacted,

@@ -37,7 +37,8 @@ struct HistoryRequest {
   bool no_delete = false;
   bool prev_kv = false;
   // A chunk ends after the revision in which it reaches one of these limits. Changes of other keys
-  // count only for `max_changes`, because their values are not read.
+  // count only for `max_changes`, because their values are not read. `max_bytes` applies once to
+  // the changes, and once to their previous values.
   std::size_t max_bytes = std::size_t{1} << 20U;
   std::size_t max_changes = 10'000;
   PreviousBudget previous = {};

@@ -115,6 +115,27 @@ TEST_F(HistoryTest, LargePreviousValuesEndAChunkAfterAWholeRevision) {
   EXPECT_THAT(lines_of(read(request).events), ElementsAre("43.0 delete x= was 1"));
 }
 
+TEST_F(HistoryTest, PreviousValuesEndAChunkOfSmallDeletions) {
+  constexpr int kKeys = 9;
+  for (int i = 0; i < kKeys; ++i) {
+    fixture_.put("k" + std::to_string(i), std::string(10'000, 'v'));
+  }
+  HistoryRequest request = all_from(fixture_.store().keys().revision() + 1);
+  request.prev_kv = true;
+  request.max_bytes = 25'000;
+  for (int i = 0; i < kKeys; ++i) {
+    fixture_.erase("k" + std::to_string(i), "");
+  }
+  for (int first = 0; first < kKeys; first += 3) {
+    const HistoryChunk chunk = read(request);
+    ASSERT_EQ(chunk.events.size(), 3U);
+    EXPECT_EQ(chunk.events[0].kv.key.text(), "k" + std::to_string(first));
+    EXPECT_TRUE(chunk.unread.empty());
+    EXPECT_EQ(chunk.done, first + 3 == kKeys);
+    request.from = chunk.next;
+  }
+}
+
 TEST_F(HistoryTest, ACompactedStartRevisionIsReported) {
   fixture_.apply(CompactRequest{4});
   EXPECT_TRUE(read(all_from(3)).compacted);

@@ -124,6 +124,27 @@ def test_the_watches_of_a_large_deletion_stay_within_the_budget(cluster):
     assert member.memory() < 256 * MIB
 
 
+def test_the_watches_of_many_small_deletions_of_large_values_stay_within_the_budget(cluster):
+    member = cluster.start_single("--memory-budget=256MiB")
+    keys, watch_count = [key(number) for number in range(32)], 6
+    for each in keys:
+        revision = int(member.put(each.decode(), "v" * 1_400_000)["header"]["revision"])
+    for each in keys:
+        member.call("kv/deleterange", key=encoded(each.decode()))
+    request = {"key": b"k", "range_end": b"l", "start_revision": revision + 1, "prev_kv": True}
+    watches = [Call(member, "Watch.Watch", create_request=request) for _ in range(watch_count)]
+    until(lambda: member.metric("etcd_network_client_grpc_sent_bytes_total") > watch_count * MIB, "the watches have responses")
+    wait_until_nothing_more_is_sent(member)
+
+    def deleted_keys(call):
+        with contextlib.closing(call.responses()) as responses:
+            return list(itertools.islice((event.prev_kv.key for each in responses for event in each.events), len(keys)))
+
+    assert [deleted_keys(call) for call in watches] == [keys] * watch_count
+    print(f"peak of the resident memory: {member.memory() // MIB} MiB")
+    assert member.memory() < 256 * MIB
+
+
 def test_members_with_different_budgets_apply_all_commands_alike(cluster):
     small, medium, large = cluster.define("abc")
     for member, budget in ((small, "128MiB"), (medium, "512MiB"), (large, "8GiB")):
