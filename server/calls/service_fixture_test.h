@@ -325,6 +325,7 @@ class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
   void set_client_version(std::string version) { metadata_.client_version = std::move(version); }
   // From now on, sent messages count as unsent until read_all().
   void read_slowly() { reads_slowly_ = true; }
+  void read(std::size_t bytes) { channel_->unsent.fetch_sub(bytes); }
   void read_all() { channel_->unsent.store(0); }
   // Simulates a connection with a full send buffer, until leave_room().
   void crowd() {

@@ -4,11 +4,14 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "server/api/client_errors.h"
 
 namespace quorate::server {
 namespace {
 
 constexpr Duration kMaxSlowCheckInterval = std::chrono::seconds{1};
+// A client gets more time for each tenth of a large chunk that it receives.
+constexpr std::size_t kPartsOfLargeChunk = 10;
 
 }  // namespace
 
@@ -39,11 +42,8 @@ void WatchCatchUp::advance(Watch& watch) {
 
 void WatchCatchUp::check_blocked(Instant now) {
   check_slow_streams(now);
-  std::erase_if(large_chunks_, [&](const SentChunk& each) {
-    return now >= each.deadline || !streams_.contains(each.stream) ||
-           !streams_.is_slow(each.stream);
-  });
-  if (has_memory_for_large_chunk()) {
+  check_large_chunks(now);
+  if (has_memory_for_large_chunk(now)) {
     for (const WatchStreamId stream : std::exchange(waiting_for_memory_, {})) {
       watches_.unblock(stream);
     }
@@ -57,12 +57,44 @@ Instant WatchCatchUp::next_check(Instant now) const {
   return slow_checks_.empty() ? kNever : slow_checks_.begin()->first;
 }
 
-bool WatchCatchUp::has_memory_for_large_chunk() const {
+// Forgets the chunks that were received, and extends the deadlines of clients that make progress.
+// With a fixed deadline, two slow clients would overlap and exceed the clients' share. The client
+// port would then close their connections in turn, and neither would ever finish.
+void WatchCatchUp::check_large_chunks(Instant now) {
+  std::erase_if(large_chunks_, [this](const SentChunk& each) {
+    return !streams_.contains(each.stream) ||
+           streams_.unsent_bytes(each.stream) <= limits_.unsent_bytes;
+  });
+  for (SentChunk& each : large_chunks_) {
+    const std::size_t unsent = streams_.unsent_bytes(each.stream);
+    each.unsent = std::max(each.unsent, unsent);  // the conversion to JSON enlarges a chunk
+    if (unsent + each.bytes / kPartsOfLargeChunk < each.unsent) {
+      each.unsent = unsent;
+      each.deadline = now + large_limits_.time_to_send;
+    }
+  }
+}
+
+bool WatchCatchUp::has_memory_for_large_chunk(Instant now) const {
   std::size_t bytes = 0;
   for (const SentChunk& each : large_chunks_) {
-    bytes += each.bytes;
+    bytes += now < each.deadline ? each.bytes : 0;
   }
-  return large_chunks_.empty() || bytes < large_limits_.memory;
+  return bytes == 0 || bytes < large_limits_.memory;
+}
+
+// Returns the size of the largest chunk that fits beside those of the other clients.
+std::size_t WatchCatchUp::max_chunk_bytes(Instant now) const {
+  if (!has_memory_for_large_chunk(now)) {
+    return large_limits_.small_response;
+  }
+  std::size_t room = large_limits_.max_memory;
+  bool is_any_stalled = false;
+  for (const SentChunk& each : large_chunks_) {
+    room -= std::min(room, each.bytes);
+    is_any_stalled = is_any_stalled || now >= each.deadline;
+  }
+  return is_any_stalled ? std::max(room, large_limits_.small_response) : SIZE_MAX;
 }
 
 // The longer a client has been slow, the less often it is checked.
@@ -89,7 +121,9 @@ WatchCatchUp::Round WatchCatchUp::begin_round() {
   if (is_round_running_) {
     return round;
   }
-  round_permits_large_chunks_ = has_memory_for_large_chunk();
+  const Instant now = env_.now();
+  round_permits_large_chunks_ = has_memory_for_large_chunk(now);
+  round_max_chunk_bytes_ = max_chunk_bytes(now);
   std::size_t key_bytes = 0;
   for (std::size_t i = 0; i < limits_.watches_per_turn && key_bytes < limits_.round_bytes &&
                           round.reads.size() < std::min(watches_.reading(), limits_.round_watches);
@@ -109,20 +143,18 @@ WatchCatchUp::Round WatchCatchUp::begin_round() {
 }
 
 HistoryRead WatchCatchUp::next_read_of(const Watch& watch) const {
-  const std::size_t max_bytes = streams_.max_response_bytes(watch.spec.stream);
-  return {
-      streams_.format_of(watch),
-      watch.as<Watch::ReadingChunk>().view,
-      {.key = watch.spec.key,
-       .range_end = watch.spec.range_end,
-       .from = watch.next(),
-       .no_put = watch.spec.no_put,
-       .no_delete = watch.spec.no_delete,
-       .prev_kv = watch.spec.prev_kv,
-       .max_bytes = limits_.chunk_bytes,
-       .max_changes = limits_.chunk_changes,
-       .previous = limits_.previous},
-      round_permits_large_chunks_ ? max_bytes : std::min(max_bytes, large_limits_.small_response)};
+  return {streams_.format_of(watch),
+          watch.as<Watch::ReadingChunk>().view,
+          {.key = watch.spec.key,
+           .range_end = watch.spec.range_end,
+           .from = watch.next(),
+           .no_put = watch.spec.no_put,
+           .no_delete = watch.spec.no_delete,
+           .prev_kv = watch.spec.prev_kv,
+           .max_bytes = limits_.chunk_bytes,
+           .max_changes = limits_.chunk_changes,
+           .previous = limits_.previous},
+          std::min(streams_.max_response_bytes(watch.spec.stream), round_max_chunk_bytes_)};
 }
 
 void WatchCatchUp::end_round(const HistoryResults& chunks, bool may_send) {
@@ -146,24 +178,31 @@ void WatchCatchUp::send_chunk(Watch& watch, const Result<EncodedChunk>& chunk) {
     streams_.cancel_compacted(watch, watch.as<Watch::ReadingChunk>().view.compacted);
     return;
   }
-  if (chunk->is_too_large && !round_permits_large_chunks_) {
-    watches_.block(watch);
-    waiting_for_memory_.push_back(watch.spec.stream);
+  if (chunk->is_too_large) {
+    on_too_large(watch);
     return;
   }
-  if (chunk->is_too_large) {
+  streams_.send_events(watch, chunk->messages, chunk->events);
+  if (chunk->bytes() > large_limits_.small_response) {
+    const WatchStreamId stream = watch.spec.stream;
+    large_chunks_.push_back({stream, chunk->bytes(), env_.now() + large_limits_.time_to_send,
+                             streams_.unsent_bytes(stream)});
+  }
+  watches_.end_chunk(watch, chunk->next, chunk->done);
+}
+
+void WatchCatchUp::on_too_large(Watch& watch) {
+  if (!round_permits_large_chunks_) {
+    watches_.block(watch);
+    waiting_for_memory_.push_back(watch.spec.stream);
+  } else if (round_max_chunk_bytes_ < streams_.max_response_bytes(watch.spec.stream)) {
+    streams_.cancel(watch, reason_of(status_of(fault::kTooManyRequests)));
+  } else {
     streams_.cancel(
         watch,
         "the events of one revision exceed --max-response-bytes or "
         "--max-json-response-bytes; watch fewer keys, omit prev_kv, or raise --memory-budget");
-    return;
   }
-  if (chunk->bytes() > large_limits_.small_response) {
-    large_chunks_.push_back(
-        {watch.spec.stream, chunk->bytes(), env_.now() + large_limits_.time_to_send});
-  }
-  streams_.send_events(watch, chunk->messages, chunk->events);
-  watches_.end_chunk(watch, chunk->next, chunk->done);
 }
 
 void WatchCatchUp::check_invariants() const {

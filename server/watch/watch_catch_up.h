@@ -7,7 +7,9 @@
 //
 // A chunk contains at least one whole revision, which can be huge after a deletion. Such chunks
 // have the limits of large ranges (LongReadLimits): while those that clients are still receiving
-// fill their share of the memory, a watch with a further one waits. Small chunks do not wait.
+// fill their share of the memory, a watch with a further one waits. It does not wait for a client
+// that has stalled, but is canceled if both chunks together would endanger the member. Small chunks
+// neither wait nor are refused.
 #pragma once
 
 #include <map>
@@ -58,14 +60,18 @@ class WatchCatchUp {
   struct SentChunk {
     WatchStreamId stream = 0;
     std::size_t bytes = 0;
-    Instant deadline;  // after this time, the chunk no longer delays others
+    Instant deadline;        // after this time, the client counts as stalled
+    std::size_t unsent = 0;  // the stream's unsent bytes when the deadline was set
   };
 
   void advance(Watch& watch);
   void check_slow_streams(Instant now);
-  [[nodiscard]] bool has_memory_for_large_chunk() const;
+  void check_large_chunks(Instant now);
+  [[nodiscard]] bool has_memory_for_large_chunk(Instant now) const;
+  [[nodiscard]] std::size_t max_chunk_bytes(Instant now) const;
   [[nodiscard]] HistoryRead next_read_of(const Watch& watch) const;
   void send_chunk(Watch& watch, const Result<EncodedChunk>& chunk);
+  void on_too_large(Watch& watch);
 
   env::Env& env_;
   Backend& backend_;
@@ -77,6 +83,7 @@ class WatchCatchUp {
 
   bool is_round_running_ = false;
   bool round_permits_large_chunks_ = true;
+  std::size_t round_max_chunk_bytes_ = SIZE_MAX;
   std::vector<SentChunk> large_chunks_;
   std::vector<WatchStreamId> waiting_for_memory_;
   std::map<WatchStreamId, Instant> slow_since_;

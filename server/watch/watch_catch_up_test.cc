@@ -395,6 +395,29 @@ TEST_F(FullMemoryTest, AStalledClientDelaysOthersOnlyForAWhile) {
   EXPECT_EQ(last_of(waiter).events_size(), 10);
 }
 
+TEST_F(FullMemoryTest, ASlowClientKeepsItsMemoryWhileItMakesProgress) {
+  const auto read_for_a_while = [this](std::size_t bytes) {
+    client.read(bytes);
+    run_hub();
+    env.pass(context.settings.long_reads.time_to_send * 2 / 3);
+    run_hub();
+  };
+  for (int i = 0; i < 4; ++i) {
+    read_for_a_while(1500);
+  }
+  EXPECT_EQ(last_of(waiter).events_size(), 0);
+  read_for_a_while(500);
+  EXPECT_EQ(last_of(waiter).events_size(), 10);
+}
+
+TEST_F(FullMemoryTest, ARevisionIsRefusedIfItDoesNotFitBesideThatOfAStalledClient) {
+  context.settings.long_reads.max_memory = 18'000;
+  env.pass(context.settings.long_reads.time_to_send);
+  run_hub();
+  EXPECT_TRUE(last_of(waiter).canceled());
+  EXPECT_TRUE(last_of(waiter).cancel_reason().ends_with("too many requests"));
+}
+
 TEST_F(FullMemoryTest, AClientThatDisconnectsFreesTheMemory) {
   client.hang_up();
   hub.close(client_stream);

@@ -52,6 +52,9 @@ class WatchStreams {
   [[nodiscard]] std::size_t size() const { return streams_.size(); }
   // Returns whether the client must read more before it may receive events.
   [[nodiscard]] bool is_slow(WatchStreamId id) const;
+  [[nodiscard]] std::size_t unsent_bytes(WatchStreamId id) const {
+    return streams_.at(id).reply.unsent_bytes();
+  }
   [[nodiscard]] const std::string& user_of(WatchStreamId id) const {
     return streams_.at(id).identity.user;
   }
