@@ -291,12 +291,17 @@ TEST_F(SelfHealing, ARemovedMemberReturnsOnlyAfterMemberAdd) {
   EXPECT_TRUE(until_serving(3)) << log;
 }
 
-TEST_F(SelfHealing, AMemberThatWasRemovedWhileItWasDownStopsDespiteSlowLinks) {
+// A voter would campaign, and the others would report its removal. A newcomer must query them.
+TEST_F(SelfHealing, ANewcomerThatWasRemovedWhileItWasDownStopsDespiteSlowLinks) {
   found_three();
   shared.may_be_removed.insert("n3");
+  empty(3);
+  ASSERT_TRUE(world.run_until([&] { return SimulatedEnvironment::member(machine(3)) != nullptr; },
+                              std::chrono::minutes{1}));
   const NodeId removed = backend(3).self();
   machine(3).kill();
   change({server::MemberChange::ChangeKind::kRemove, removed, {}});
+  world.run_for(std::chrono::seconds{70});  // the others try for a minute to notify the member
   for (const std::size_t other : {1, 2}) {
     world.network().link(machine(3), machine(other)).delay = std::chrono::milliseconds{800};
     world.network().link(machine(other), machine(3)).delay = std::chrono::milliseconds{800};
