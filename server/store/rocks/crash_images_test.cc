@@ -10,6 +10,7 @@
 #include <pthread.h>
 #include <unistd.h>
 
+#include <functional>
 #include <future>
 #include <vector>
 
@@ -21,6 +22,9 @@
 namespace {
 
 std::atomic<bool> delays_threads = false;
+// A thread calls `interruption` after it has unlocked this number of further mutexes.
+thread_local int unlocks_until_interruption = 0;
+std::function<void()> interruption;
 
 // Each thread has phases in which it pauses at almost every call, and others in which it seldom
 // does.
@@ -50,6 +54,9 @@ extern "C" int pthread_mutex_unlock(pthread_mutex_t* mutex) noexcept {
   const int result = unlock.load()(mutex);
   if (delays_threads) {
     delay_thread();
+  }
+  if (unlocks_until_interruption > 0 && --unlocks_until_interruption == 0) {
+    interruption();
   }
   return result;
 }
@@ -139,13 +146,38 @@ class CrashImagesRun {
     end_rewrite();
     delays_threads = false;
     tally_.failed_writes += disk_->failed_writes();
+    check_images();
+  }
+
+  // Rewrites a store whose write buffers are empty, and begins a write after this number of
+  // unlocks.
+  void write_during_rewrite(int unlocks) {
+    constexpr std::size_t kBatch = 8;
+    EXPECT_TRUE(store_.open().has_value());
+    expected_.apply(store_, 0, kBatch);
+    EXPECT_TRUE(store_.flush().has_value());
+    disk_->take_images();
+    std::future<void> write;
+    interruption = [&] {
+      write = std::async(std::launch::async, [&] { expected_.apply(store_, kBatch, 2 * kBatch); });
+      write.wait_for(std::chrono::milliseconds{50});  // the write may have to wait for the rewrite
+    };
+    const auto rewrite = store_.shrink();
+    unlocks_until_interruption = unlocks;
+    EXPECT_TRUE(rewrite(cancelled_).has_value());
+    ASSERT_EQ(std::exchange(unlocks_until_interruption, 0), 0);
+    write.get();
+    check_images();
+  }
+
+ private:
+  void check_images() {
     for (const auto& [image, promised] : disk_->take_images()) {
       ASSERT_GE(open_and_compare(image), promised) << "a crash loses a durable position";
       ASSERT_FALSE(testing::Test::HasFailure());
     }
   }
 
- private:
   static std::unique_ptr<RocksEngine> engine(const std::string& folder, rocksdb::Env& env) {
     RocksOptions options = kTinyBuffers;
     options.env = &env;
@@ -268,6 +300,17 @@ TEST(RocksCrash, EachStateOfTheFilesHoldsExactlyTheCommandsUpToItsPosition) {
   std::printf("%d images, %d rewrites, %d snapshots, %d installs, %d writes to a full disk\n",
               tally.images, tally.rewrites, tally.snapshots, tally.installs, tally.failed_writes);
   EXPECT_GT(std::min({tally.rewrites, tally.snapshots, tally.installs, tally.failed_writes}), 0);
+}
+
+// The random delays above can miss this short race (ADR 29). So this test tries each moment at the
+// beginning of a rewrite. RocksDB 7.8 chooses the column families at about the ninth unlock.
+TEST(RocksCrash, ARewriteNeverFlushesAPartOfAWrite) {
+  CrashImagesRun::Tally tally;
+  for (int unlocks = 1; unlocks <= 20; ++unlocks) {
+    CrashImagesRun{1, tally}.write_during_rewrite(unlocks);
+    ASSERT_FALSE(HasFailure()) << "the write began after " << unlocks << " unlocks";
+  }
+  EXPECT_GT(tally.images, 0);
 }
 
 }  // namespace
