@@ -11,6 +11,17 @@ constexpr Duration kShortDowntime = std::chrono::milliseconds{100};
 // A member notices within this time that its store has stalled.
 constexpr Duration kStallNoticed = std::chrono::seconds{7};
 
+// Returns the highest term among the running members.
+Term newest_term(const std::vector<simenv::Machine*>& machines) {
+  Term newest;
+  for (const simenv::Machine* machine : machines) {
+    if (SimulatedServer* member = SimulatedEnvironment::member(*machine)) {
+      newest = std::max(newest, member->backend().term());
+    }
+  }
+  return newest;
+}
+
 }  // namespace
 
 // ---- Faults
@@ -99,6 +110,7 @@ void LifeCycle::check_rolling_restart() {
   const bool is_fast = delays_.round_trip() == Duration{0};
   for (simenv::Machine* machine : cluster_.machines()) {
     const bool leads = machine == cluster_.leader();
+    const Term term = newest_term(cluster_.machines());
     shared_.unanswered_calls = 0;
     restart(*machine, kShortDowntime);
     const Duration limit = std::chrono::seconds{10} + 20 * delays_.round_trip();
@@ -107,15 +119,15 @@ void LifeCycle::check_rolling_restart() {
     } else if (shared_.unanswered_calls > 0) {
       shared_.note(machine->name() + " has stopped without answering all calls");
     }
-    // This time is too short even for the early election that follows a refused connection.
-    constexpr Duration kHandoverTime = std::chrono::milliseconds{15};
-    world_.run_for(kHandoverTime);
-    if (is_fast && leads && machine == cluster_.leader()) {
-      shared_.note(machine->name() + " has stopped without handing its leadership over");
-    }
-    world_.run_for(kShortDowntime - kHandoverTime);
+    // Without a handover, an election begins only after the stop. The successor may win later,
+    // because the votes must first reach the disks.
+    const bool has_successor = newest_term(cluster_.machines()) > term;
+    world_.run_for(kShortDowntime);
     wait_until_ready();
     world_.run_for(std::chrono::seconds{1});
+    if (is_fast && leads && !(has_successor && shared_.leaders.contains(term.next()))) {
+      shared_.note(machine->name() + " has stopped without handing its leadership over");
+    }
   }
 }
 
