@@ -41,6 +41,22 @@ bool add_cached_previous(const kv::Keyspace& keys, std::span<kv::ChangeEvent> ev
   return true;
 }
 
+// Returns the size of the previous values that the events still lack. Reads only the index.
+std::size_t missing_previous_bytes(const kv::Keyspace& keys,
+                                   std::span<const kv::ChangeEvent> events) {
+  std::size_t bytes = 0;
+  for (const kv::ChangeEvent& event : events) {
+    if (!kv::lacks_previous(event, keys.compacted())) {
+      continue;
+    }
+    if (const kv::IndexedKey* key = keys.index().find(event.kv.key.text())) {
+      const kv::ChangeInfo* previous = key->at(event.previous_revision.main);
+      bytes += previous != nullptr ? previous->record_size : 0;
+    }
+  }
+  return bytes;
+}
+
 }  // namespace
 
 void EventFeed::begin(kv::Store& store) {
@@ -76,20 +92,33 @@ std::optional<EventFeed::Item> EventFeed::take(kv::AppliedBatch& applied) {
     QUORATE_ASSERT(store_ != nullptr);
     recent_values_.exchange(applied.events, applied.compacted, env_.now());
     batch.with_previous = add_cached_previous(store_->keys(), applied.events);
-    if (!batch.with_previous) {
-      if (auto view = store_->view()) {
-        batch.view = std::move(*view);
-      }
-    }
   }
   batch.bytes = memory_of(applied.events);
   batch.events = std::move(applied.events);
+  if (wants_previous && !batch.with_previous) {
+    reserve_previous(batch);
+  }
   pending_events_ += batch.events.size();
   pending_bytes_ += batch.bytes;
   return batch;
 }
 
-// If the values are too large or cannot be read, the watches that want them read the history.
+// Gives the batch a view for its missing previous values, and counts them before they are read,
+// because many threads read such values at the same time. If they do not fit, the watches that want
+// them read the history.
+void EventFeed::reserve_previous(EventBatch& batch) {
+  const std::size_t missing = missing_previous_bytes(store_->keys(), batch.events);
+  if (missing > limits_.previous.bytes ||
+      pending_bytes_.load() + batch.bytes + missing > limits_.max_pending_bytes) {
+    return;
+  }
+  if (auto view = store_->view()) {
+    batch.view = std::move(*view);
+    batch.bytes += missing;
+  }
+}
+
+// If the values are too many or cannot be read, the watches that want them read the history.
 void EventFeed::read_previous(EventBatch& batch) {
   QUORATE_ASSERT(batch.view.has_value());
   const kv::StoreView view = *std::exchange(batch.view, std::nullopt);

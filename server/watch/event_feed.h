@@ -27,7 +27,7 @@ struct EventBatch {
   bool with_previous = false;
   bool auth_changed = false;
   bool replaced = false;  // a snapshot has replaced the store, so some changes are missing
-  std::size_t bytes = 0;
+  std::size_t bytes = 0;  // includes the previous values that will be read from `view`
   std::vector<kv::ChangeEvent> events;
   // Set while previous values are missing, which EventFeed::read_previous() reads from this view.
   std::optional<kv::StoreView> view;
@@ -69,6 +69,8 @@ class EventFeed {
   [[nodiscard]] std::uint64_t pending_events() const { return pending_events_.load(); }
 
  private:
+  void reserve_previous(EventBatch& batch);
+
   env::Env& env_;
   const WatchLimits& limits_;
   kv::Store* store_ = nullptr;

@@ -481,6 +481,34 @@ TEST_F(ColdPreviousValues, ComeFromTheHistoryIfTheyDoNotFitIntoTheQueue) {
   EXPECT_EQ(stream.call.sent().size(), 2U) << "a read of the history sends both events at once";
 }
 
+TEST_F(ColdPreviousValues, CountInTheQueueBeforeTheyAreRead) {
+  finish_reads();
+  const std::string large(10'000, 'v');
+  const std::vector<std::string> keys{"a", "b", "c", "d"};
+  for (const std::string& key : keys) {
+    propose(kv::PutRequest{key, large});
+  }
+  Stream other{router, {}};
+  other.create("a", "e", 0, /*prev_kv=*/true);
+  settle();
+  context.settings.watches.max_pending_bytes = 25'000;
+  backend.set_cold(true);
+  for (const std::string& key : keys) {
+    propose(kv::PutRequest{key, "small"});
+  }
+  EXPECT_EQ(env.run_helpers(), 2) << "only two previous values fit into the queue";
+  settle();
+  std::vector<std::string> received;
+  for (std::size_t i = 1; i < other.call.sent().size(); ++i) {
+    const pb::WatchResponse response = other.answer(i);
+    for (const auto& event : response.events()) {
+      EXPECT_EQ(event.prev_kv().value(), large);
+      received.push_back(event.kv().key());
+    }
+  }
+  EXPECT_EQ(received, keys);
+}
+
 TEST_F(ColdPreviousValues, ReleaseTheWaitingBatchesOverSeveralTurns) {
   for (int i = 0; i < 100; ++i) {
     propose(kv::PutRequest{"k", "v"});

@@ -145,6 +145,25 @@ def test_the_watches_of_many_small_deletions_of_large_values_stay_within_the_bud
     assert member.memory() < 256 * MIB
 
 
+def test_several_deletions_of_large_values_under_a_live_watch_stay_within_the_budget(cluster):
+    member = cluster.start_single("--memory-budget=256MiB")
+    deletions, keys_per_deletion = 12, 32
+    keys = [key(number) for number in range(deletions * keys_per_deletion)]
+    put, delete = METHODS["KV.Put"], METHODS["KV.DeleteRange"]
+    with grpc.insecure_channel(f"{member.host}:{member.client_port}") as channel:
+        for each in keys:
+            put.call(channel, [put.request(key=each, value=b"v" * 1_400_000)], 1, (), TIMEOUT)
+        watch = Call(member, "Watch.Watch", create_request={"key": b"k", "range_end": b"l", "prev_kv": True})
+        with contextlib.closing(watch.responses()) as responses:
+            assert next(responses).created
+            # A deletion is answered before its previous values are read, so these reads overlap.
+            for first in range(0, len(keys), keys_per_deletion):
+                delete.call(channel, [delete.request(key=key(first), range_end=key(first + keys_per_deletion))], 1, (), TIMEOUT)
+            assert list(itertools.islice((event.prev_kv.key for each in responses for event in each.events), len(keys))) == keys
+    print(f"peak of the resident memory: {member.memory() // MIB} MiB")
+    assert member.memory() < 256 * MIB
+
+
 def test_members_with_different_budgets_apply_all_commands_alike(cluster):
     small, medium, large = cluster.define("abc")
     for member, budget in ((small, "128MiB"), (medium, "512MiB"), (large, "8GiB")):
