@@ -12,6 +12,7 @@
 #include <variant>
 #include <vector>
 
+#include "raft/group_share.h"
 #include "raft/invariants.h"
 #include "raft/test_options.h"
 #include "raft/using_raft.h"
@@ -168,6 +169,7 @@ class Member {
   void set_witnesses(std::vector<NodeId> ids) { raft_.set_witnesses(std::move(ids)); }
   void wake() { take(WakeUp{}); }
   void committed_elsewhere(LogPosition last) { take(CommittedElsewhere{last}); }
+  [[nodiscard]] raft::GroupShare share() { return raft::GroupShare{raft_}; }
   void stop() { take(Stop{}); }
   // Returns the entries that the member has requested from its disk.
   [[nodiscard]] const std::vector<LoadEntries>& wanted() const { return wanted_; }
