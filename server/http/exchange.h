@@ -33,8 +33,10 @@ class Receiver {
   // Returns the size of the buffer that holds the unprocessed parts of the body.
   [[nodiscard]] virtual std::size_t buffered() const { return 0; }
   // Called when a part of the response was sent. Exchange::unsent() returns the size of the rest.
+  // This can also happen after finish(). The receiver must not write in this function.
   virtual void on_sent() {}
-  // Called when the client cancels the request or the connection is lost. No other event follows.
+  // Called when the client cancels the request or the connection is lost. Only on_sent() can
+  // follow.
   virtual void lost() = 0;
 };
 

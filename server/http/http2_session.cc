@@ -189,22 +189,7 @@ std::string_view Http2Session::produce() {
     state_ = Http2State::kBroken;
     return {};
   }
-  if (size == 0 && !sent_.empty()) {
-    notify_sent();
-    return produce();
-  }
   return view_of(data, static_cast<std::size_t>(size));
-}
-
-// Notifies the streams whose data was sent. They may write more, which is sent in the same turn.
-void Http2Session::notify_sent() {
-  notified_.swap(sent_);
-  for (const std::int32_t id : notified_) {
-    if (Http2Stream* moved = stream(id)) {
-      moved->on_sent();
-    }
-  }
-  notified_.clear();
 }
 
 void Http2Session::consume(std::int32_t stream, std::size_t bytes) {

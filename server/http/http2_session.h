@@ -19,7 +19,6 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include <nghttp2/nghttp2.h>
 
@@ -121,9 +120,6 @@ class Http2Session final : public Session, public CallbackExceptions<Http2Sessio
   void consume(std::int32_t stream, std::size_t bytes);
   // Resets a stream whose response is complete, because the rest of the request is not needed.
   void reset_stream(std::int32_t id);
-  // Remembers that a part of the stream's response was sent. The stream is notified when nghttp2
-  // returns.
-  void note_sent(std::int32_t stream) { sent_.push_back(stream); }
   // Returns the counter of unsent bytes. The streams update it.
   [[nodiscard]] const std::shared_ptr<rpc::SendBacklog>& backlog() const { return backlog_; }
 
@@ -142,7 +138,6 @@ class Http2Session final : public Session, public CallbackExceptions<Http2Sessio
   void refuse_pings();
   void send_last_goaway();
   void check_alive(Instant now);
-  void notify_sent();
   [[nodiscard]] Http2Stream* stream(std::int32_t id);
 
   SessionContext& context_;
@@ -150,8 +145,6 @@ class Http2Session final : public Session, public CallbackExceptions<Http2Sessio
   nghttp2_session* handle_ = nullptr;
   Http2Stream* streams_ = nullptr;  // a linked list, newest first; owned
   std::size_t request_bytes_ = 0;   // the memory for the requests of all streams
-  std::vector<std::int32_t> sent_;
-  std::vector<std::int32_t> notified_;
   Http2State state_ = Http2State::kOpen;
   PingPolicy pings_;
   ResetPolicy resets_;

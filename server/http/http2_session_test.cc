@@ -27,6 +27,26 @@ TEST(Http2Session, StreamsAboveTheLimitWait) {
   EXPECT_EQ(world.seen.held.size(), 3U);
 }
 
+// A full socket stops the output in the middle of a message, although the window has room.
+TEST(Http2Session, ACallSeesEachSentFrameEvenAfterItsEnd) {
+  World world;
+  Http2Client client{world};
+  client.call(kRange, {range_of("hold")});
+  client.exchange();
+  const rpc::Reply reply = world.seen.held.at(0);
+  reply.send(Bytes::copy_of(std::string(60'000, 'v')));
+  world.deliver();
+  Http2Session& session = client.server().session();
+  ASSERT_FALSE(session.produce().empty());  // the head
+  ASSERT_FALSE(session.produce().empty());
+  EXPECT_LT(reply.unsent_bytes(), 45'000U);
+  reply.finish({});
+  world.deliver();
+  ASSERT_FALSE(session.produce().empty());
+  EXPECT_LT(reply.unsent_bytes(), 30'000U);
+  EXPECT_GT(reply.unsent_bytes(), 0U);
+}
+
 TEST(Http2Session, AHeadThatIsTooLargeIsRefused) {
   HttpOptions options;
   options.max_header_bytes = 1000;

@@ -181,12 +181,6 @@ void Http2Stream::remote_ended() {
   }
 }
 
-void Http2Stream::on_sent() {
-  if (receiver_ && !finished_) {
-    receiver_->on_sent();
-  }
-}
-
 void Http2Stream::lost() {
   if (receiver_ && !finished_) {
     finished_ = true;
@@ -284,8 +278,10 @@ ssize_t Http2Stream::read(std::span<std::uint8_t> into, std::uint32_t& flags) {
     }
   }
   count_unsent(unsent_ - filled);
+  if (receiver_) {
+    receiver_->on_sent();
+  }
   if (!finished_) {
-    session_.note_sent(id_);
     deferred_ = filled == 0;
     return deferred_ ? static_cast<ssize_t>(NGHTTP2_ERR_DEFERRED) : static_cast<ssize_t>(filled);
   }

@@ -65,7 +65,6 @@ class Http2Stream final : public Exchange {
   void begin();
   void received(std::string_view bytes);
   void remote_ended();
-  void on_sent();
   void lost();
   // Copies the next part of the response body to `into`. Returns its size, or NGHTTP2_ERR_DEFERRED
   // if there is no data yet.

@@ -195,9 +195,6 @@ void ServerCall::fail(const rpc::Status& status) {
 }
 
 void ServerCall::on_sent() {
-  if (has_ended_) {
-    return;
-  }
   const std::size_t unsent = exchange_.unsent();
   exempt_.limit_to(unsent);
   channel_->unsent.store(unsent, std::memory_order_relaxed);
