@@ -26,7 +26,8 @@
 
 namespace quorate::server {
 
-// For ranges and transactions that exceed the read budget (long_reads.h).
+// For ranges and transactions that exceed the read budget (long_reads.h). The limits on memory
+// also apply to the large revisions of watches (response_memory.h).
 struct LongReadLimits {
   std::size_t small_response = std::size_t{4} << 20U;
   // The memory of all larger responses. A single response may exceed it.
@@ -34,8 +35,7 @@ struct LongReadLimits {
   // The same, including the responses that no longer delay others. A further one is refused.
   std::size_t max_memory = SIZE_MAX;
   std::size_t waiting_reads = 32;  // further reads are refused
-  // After this time, a response no longer delays others. If its memory is needed, the client port
-  // closes the connection of its slow client.
+  // A client that does not receive a tenth of its response in this time no longer delays others.
   Duration time_to_send = std::chrono::seconds{30};
   // The response to a write waits so long for a client that has not received its earlier responses.
   Duration stall = std::chrono::minutes{1};

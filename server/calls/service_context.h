@@ -16,6 +16,7 @@
 #include "server/api/client_errors.h"
 #include "server/api/settings.h"
 #include "server/auth/credentials.h"
+#include "server/calls/response_memory.h"
 #include "server/cluster/backend.h"
 #include "server/grpc/call.h"
 #include "server/grpc/router.h"
@@ -38,6 +39,7 @@ struct ServiceContext {
   // Called when MemberList or LeaseKeepAlive is refused for lack of a login. Thread-safe.
   std::function<void()> on_anonymous_refusal = [] {};
   std::function<DroppedLines()> dropped_log_lines = [] { return DroppedLines{}; };
+  ResponseMemory response_memory{settings.long_reads};
 
   void fill(pb::ResponseHeader& header, std::int64_t revision) const {
     header.set_cluster_id(backend.cluster().value());

@@ -73,17 +73,20 @@ void LongReads::turn() {
     actor_->wake();
   }
   std::erase_if(waiting_, [this](const WaitingRead& each) { return !client_is_ready(each.read); });
-  if (!waiting_.empty() && has_memory_for(waiting_.front().response_bytes)) {
+  if (!waiting_.empty() && try_reserve(waiting_.front())) {
     if (find_keys(waiting_.front().read)) {
-      respond(waiting_.front().read);
+      send_large_response(waiting_.front());
     }
     waiting_.pop_front();
     actor_->wake();
   }
-  if (!sent_.empty() || !stalled_.empty()) {
-    actor_->alarm(env_.now() + kSentCheckInterval);
+  const Instant now = env_.now();
+  const bool is_sending = std::ranges::any_of(
+      sent_, [now](const SentResponse& each) { return !each.reservation->is_stalled(now); });
+  if (is_sending || !waiting_.empty() || !stalled_.empty()) {
+    actor_->alarm(now + kSentCheckInterval);
   } else {
-    actor_->alarm(overdue_.empty() ? kNever : env_.now() + kOverdueCheckInterval);
+    actor_->alarm(sent_.empty() ? kNever : now + kOverdueCheckInterval);
   }
 }
 
@@ -161,15 +164,21 @@ void LongReads::begin(LongRead read) {
     return;
   }
   const std::size_t bytes = max_encoded_size(read.outcome.response);
-  if (bytes <= limits_.small_response || (waiting_.empty() && has_memory_for(bytes))) {
-    respond(read);
-  } else if (read.repeat && waiting_.size() >= limits_.waiting_reads) {
-    read.reply.finish(status_of(fault::kTooManyRequests));
+  if (bytes <= limits_.small_response) {
+    BytesBuilder buffer{bytes};
+    answer(read, buffer);
+    return;
+  }
+  WaitingRead large{std::move(read), bytes};
+  if (waiting_.empty() && try_reserve(large)) {
+    send_large_response(large);
+  } else if (large.read.repeat && waiting_.size() >= limits_.waiting_reads) {
+    large.read.reply.finish(status_of(fault::kTooManyRequests));
   } else {
     for (auto& [reader, initial] : initial_states) {
       *reader = std::move(initial);
     }
-    waiting_.push_back({std::move(read), bytes});
+    waiting_.push_back(std::move(large));
   }
 }
 
@@ -192,21 +201,12 @@ bool LongReads::find_keys(const LongRead& read) const {
   return true;
 }
 
-bool LongReads::has_memory_for(std::size_t bytes) const {
-  for (const SentResponse& each : sent_) {
-    bytes += each.capacity;
+bool LongReads::try_reserve(WaitingRead& waiting) {
+  if (!waiting.reservation) {
+    waiting.reservation =
+        std::make_unique<Reservation>(context_.response_memory, waiting.response_bytes);
   }
-  return sent_.empty() || bytes <= limits_.memory;
-}
-
-// Returns whether stalled clients hold so much memory that a further response does not fit.
-bool LongReads::exceeds_max_memory(std::size_t bytes) const {
-  for (const auto* responses : {&sent_, &overdue_}) {
-    for (const SentResponse& each : *responses) {
-      bytes += each.capacity;
-    }
-  }
-  return !overdue_.empty() && bytes > limits_.max_memory;
+  return waiting.reservation->try_acquire(env_.now());
 }
 
 // Reads the unread pairs, and ends the call. Requires: `buffer` has room for the response.
@@ -223,31 +223,33 @@ void LongReads::answer(const LongRead& read, BytesBuilder& buffer) const {
   read.reply.finish({});
 }
 
-// Answers the call, and counts the memory of a large response.
-void LongReads::respond(const LongRead& read) {
+// Answers the call. Requires: its keys are found, and its reservation is granted.
+void LongReads::send_large_response(WaitingRead& waiting) {
+  const LongRead& read = waiting.read;
   const std::size_t capacity = max_encoded_size(read.outcome.response);
-  if (capacity > limits_.small_response && exceeds_max_memory(capacity)) {
+  if (capacity > waiting.reservation->max_bytes(env_.now())) {
     // "Too many requests" would tell the client that its write was not executed.
     read.reply.finish(status_of(read.repeat ? fault::kTooManyRequests : fault::kTimedOut));
     return;
   }
+  if (capacity > limits_.memory) {
+    env_.release_memory();  // the allocator may still hold the large revision of a watch
+  }
   BytesBuilder buffer{capacity};
   answer(read, buffer);
-  if (capacity > limits_.small_response) {
-    sent_.push_back({std::move(buffer), capacity, env_.now() + limits_.time_to_send});
-  }
+  waiting.reservation->begin_sending(capacity, env_.now());
+  sent_.push_back({std::move(waiting.reservation), read.reply, std::move(buffer), capacity});
 }
 
 // Freeing a large buffer takes milliseconds, so this actor does it instead of the event loop.
 void LongReads::free_sent_responses() {
-  for (auto* responses : {&overdue_, &sent_}) {
-    for (SentResponse& each : std::exchange(*responses, {})) {
-      each.buffer.recycle();  // empties the buffer if the connection no longer refers to it
-      if (each.buffer.room() == each.capacity) {
-        freed_bytes_ += each.capacity;
-      } else {
-        (env_.now() < each.deadline ? sent_ : overdue_).push_back(std::move(each));
-      }
+  for (SentResponse& each : std::exchange(sent_, {})) {
+    each.buffer.recycle();  // empties the buffer if the connection no longer refers to it
+    if (each.buffer.room() == each.capacity) {
+      freed_bytes_ += each.capacity;
+    } else {
+      each.reservation->record_unsent(each.reply.unsent_bytes(), env_.now());
+      sent_.push_back(std::move(each));
     }
   }
   // The allocator keeps freed memory for a while, and the next response may not fit into it.

@@ -1,8 +1,8 @@
 // LongReads: an actor that finishes the responses that are too large for the applier.
 //
 // The index shows the size of a response before any value is read. If the large responses that
-// clients are still receiving leave no room for it, the read waits. Small responses, such as counts
-// and pages, do not wait for memory.
+// clients are still receiving leave no room for it, the read waits (response_memory.h). Small
+// responses, such as counts and pages, do not wait for memory.
 //
 // The applier also passes on short reads whose values are not cached. They spend their time waiting
 // for the disk, so a pool of threads answers several of them at a time, beside the long ones.
@@ -44,15 +44,18 @@ class LongReads {
  private:
   // A large response that the client is receiving.
   struct SentResponse {
+    std::unique_ptr<Reservation> reservation;
+    rpc::Reply reply;
     BytesBuilder buffer;
     std::size_t capacity = 0;
-    Instant deadline;
   };
 
   // A read that waits for memory.
   struct WaitingRead {
     LongRead read;
     std::size_t response_bytes = 0;
+    // Only the first read has a reservation, so that reads and watches take turns.
+    std::unique_ptr<Reservation> reservation = nullptr;
   };
 
   // The response to a write whose client has no room for it yet.
@@ -72,9 +75,8 @@ class LongReads {
   void check_stalled();
   void compare_some();
   void begin(LongRead read);
-  [[nodiscard]] bool has_memory_for(std::size_t bytes) const;
-  [[nodiscard]] bool exceeds_max_memory(std::size_t bytes) const;
-  void respond(const LongRead& read);
+  [[nodiscard]] bool try_reserve(WaitingRead& waiting);
+  void send_large_response(WaitingRead& waiting);
   void free_sent_responses();
 
   env::Env& env_;
@@ -87,8 +89,7 @@ class LongReads {
   std::vector<StalledRead> stalled_;
   Instant next_stall_check_ = Instant::min();
   std::vector<SentResponse> sent_;
-  std::vector<SentResponse> overdue_;  // these no longer delay other responses
-  std::size_t freed_bytes_ = 0;        // that the allocator may still hold
+  std::size_t freed_bytes_ = 0;  // that the allocator may still hold
   ActorPool short_readers_{env_, "short reads", limits_.short_readers};
   std::unique_ptr<env::Actor> actor_;
 };

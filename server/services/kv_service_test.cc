@@ -425,6 +425,7 @@ class LargeResponses : public KvServiceTest {
       request.add_success()->mutable_request_put()->set_key("other");
     }
     auto call = std::make_unique<TestCall>("");
+    call->read_slowly();
     limited.find("/etcdserverpb.KV/Txn")->begin(*call)->on_message(rpc::encode(request).text());
     env.run_helpers();
     env.turn();
@@ -457,6 +458,28 @@ TEST_F(LargeResponses, DoNotWaitForeverForAStalledClient) {
   env.pass(LongReadLimits{}.time_to_send);
   env.turn();
   EXPECT_TRUE(end_of(second).ok());
+}
+
+TEST_F(LargeResponses, WaitForASlowClientThatMakesProgress) {
+  const auto slow = read("large");
+  const auto second = read("large");
+  for (int i = 0; i < 4; ++i) {
+    slow->read(100'000);
+    env.pass(LongReadLimits{}.time_to_send * 2 / 3);
+    env.turn();
+  }
+  EXPECT_FALSE(second->is_finished());
+}
+
+TEST_F(LargeResponses, WaitForTheLargeRevisionOfAWatch) {
+  std::optional<Reservation> watch{std::in_place, context.response_memory, 600'000};
+  ASSERT_TRUE(watch->try_acquire(env.now()));
+  const auto range = read("large");
+  EXPECT_FALSE(range->is_finished());
+  EXPECT_NE(env.alarm(), kNever);
+  watch.reset();
+  env.turn();
+  EXPECT_TRUE(end_of(range).ok());
 }
 
 TEST_F(LargeResponses, FailWhileStalledClientsHoldAllTheMemory) {

@@ -10,8 +10,8 @@ namespace quorate::server {
 namespace {
 
 constexpr Duration kMaxSlowCheckInterval = std::chrono::seconds{1};
-// A client gets more time for each tenth of a large chunk that it receives.
-constexpr std::size_t kPartsOfLargeChunk = 10;
+// A range may be waiting for the memory of a large chunk.
+constexpr Duration kLargeChunkCheckInterval = std::chrono::milliseconds{100};
 
 }  // namespace
 
@@ -33,68 +33,75 @@ void WatchCatchUp::advance(Watch& watch) {
     if (const auto [slow, is_new] = slow_since_.try_emplace(stream, env_.now()); is_new) {
       slow_checks_.emplace(slow->second, stream);
     }
-  } else if (watch.is<Watch::BetweenChunks>()) {
+    return;
+  }
+  if (watch.has_large_chunk && !watch.reservation) {
+    if (!waiting_for_memory_.empty() || !try_reserve(env_.now())) {
+      watches_.block(watch);
+      waiting_for_memory_.push_back({stream, watch.key});
+      return;
+    }
+    watch.reservation = std::move(next_reservation_);
+  }
+  if (watch.is<Watch::BetweenChunks>()) {
     watches_.begin_chunk(watch);
   } else if (watch.as<Watch::Behind>().from == ResumeFrom::kHistory || !live_.try_join(watch)) {
     streams_.request_snapshot(watch);
   }
 }
 
+// Returns whether `next_reservation_` is granted. The size of the chunk is still unknown, so this
+// function reserves as much as possible.
+bool WatchCatchUp::try_reserve(Instant now) {
+  if (!next_reservation_) {
+    next_reservation_ = std::make_unique<Reservation>(memory_, large_limits_.memory);
+  }
+  return next_reservation_->try_acquire(now);
+}
+
 void WatchCatchUp::check_blocked(Instant now) {
-  check_slow_streams(now);
   check_large_chunks(now);
-  if (has_memory_for_large_chunk(now)) {
-    for (const WatchStreamId stream : std::exchange(waiting_for_memory_, {})) {
+  check_memory_waiters(now);
+  check_slow_streams(now);
+}
+
+// Gives free memory to the first waiting watch. The other watches of its stream then join the queue
+// again, so that streams take turns.
+void WatchCatchUp::check_memory_waiters(Instant now) {
+  while (!waiting_for_memory_.empty()) {
+    Watch* const watch = watches_.find(waiting_for_memory_.front().watch);
+    if (watch == nullptr || !watch->is<Watch::Blocked>() || !watch->has_large_chunk) {
+      waiting_for_memory_.pop_front();
+    } else if (try_reserve(now)) {
+      watch->reservation = std::move(next_reservation_);
+      const WatchStreamId stream = watch->spec.stream;
       watches_.unblock(stream);
+      std::erase_if(waiting_for_memory_,
+                    [stream](const MemoryWaiter& each) { return each.stream == stream; });
+    } else {
+      return;
     }
   }
+  next_reservation_.reset();
 }
 
 Instant WatchCatchUp::next_check(Instant now) const {
   if (!waiting_for_memory_.empty()) {
     return now;
   }
-  return slow_checks_.empty() ? kNever : slow_checks_.begin()->first;
+  return std::min(slow_checks_.empty() ? kNever : slow_checks_.begin()->first,
+                  large_chunks_.empty() ? kNever : now + kLargeChunkCheckInterval);
 }
 
-// Forgets the chunks that were received, and extends the deadlines of clients that make progress.
-// With a fixed deadline, two slow clients would overlap and exceed the clients' share. The client
-// port would then close their connections in turn, and neither would ever finish.
+// Releases the memory of the chunks that were received, and records the progress of the others.
 void WatchCatchUp::check_large_chunks(Instant now) {
   std::erase_if(large_chunks_, [this](const SentChunk& each) {
     return !streams_.contains(each.stream) ||
            streams_.unsent_bytes(each.stream) <= limits_.unsent_bytes;
   });
-  for (SentChunk& each : large_chunks_) {
-    const std::size_t unsent = streams_.unsent_bytes(each.stream);
-    each.unsent = std::max(each.unsent, unsent);  // the conversion to JSON enlarges a chunk
-    if (unsent + each.bytes / kPartsOfLargeChunk < each.unsent) {
-      each.unsent = unsent;
-      each.deadline = now + large_limits_.time_to_send;
-    }
-  }
-}
-
-bool WatchCatchUp::has_memory_for_large_chunk(Instant now) const {
-  std::size_t bytes = 0;
   for (const SentChunk& each : large_chunks_) {
-    bytes += now < each.deadline ? each.bytes : 0;
+    each.reservation->record_unsent(streams_.unsent_bytes(each.stream), now);
   }
-  return bytes == 0 || bytes < large_limits_.memory;
-}
-
-// Returns the size of the largest chunk that fits beside those of the other clients.
-std::size_t WatchCatchUp::max_chunk_bytes(Instant now) const {
-  if (!has_memory_for_large_chunk(now)) {
-    return large_limits_.small_response;
-  }
-  std::size_t room = large_limits_.max_memory;
-  bool is_any_stalled = false;
-  for (const SentChunk& each : large_chunks_) {
-    room -= std::min(room, each.bytes);
-    is_any_stalled = is_any_stalled || now >= each.deadline;
-  }
-  return is_any_stalled ? std::max(room, large_limits_.small_response) : SIZE_MAX;
 }
 
 // The longer a client has been slow, the less often it is checked.
@@ -121,9 +128,6 @@ WatchCatchUp::Round WatchCatchUp::begin_round() {
   if (is_round_running_) {
     return round;
   }
-  const Instant now = env_.now();
-  round_permits_large_chunks_ = has_memory_for_large_chunk(now);
-  round_max_chunk_bytes_ = max_chunk_bytes(now);
   std::size_t key_bytes = 0;
   for (std::size_t i = 0; i < limits_.watches_per_turn && key_bytes < limits_.round_bytes &&
                           round.reads.size() < std::min(watches_.reading(), limits_.round_watches);
@@ -143,6 +147,8 @@ WatchCatchUp::Round WatchCatchUp::begin_round() {
 }
 
 HistoryRead WatchCatchUp::next_read_of(const Watch& watch) const {
+  const std::size_t max_bytes =
+      watch.reservation ? watch.reservation->max_bytes(env_.now()) : large_limits_.small_response;
   return {streams_.format_of(watch),
           watch.as<Watch::ReadingChunk>().view,
           {.key = watch.spec.key,
@@ -154,7 +160,7 @@ HistoryRead WatchCatchUp::next_read_of(const Watch& watch) const {
            .max_bytes = limits_.chunk_bytes,
            .max_changes = limits_.chunk_changes,
            .previous = limits_.previous},
-          std::min(streams_.max_response_bytes(watch.spec.stream), round_max_chunk_bytes_)};
+          std::min(streams_.max_response_bytes(watch.spec.stream), max_bytes)};
 }
 
 void WatchCatchUp::end_round(const HistoryResults& chunks, bool may_send) {
@@ -179,29 +185,29 @@ void WatchCatchUp::send_chunk(Watch& watch, const Result<EncodedChunk>& chunk) {
     return;
   }
   if (chunk->is_too_large) {
-    on_too_large(watch);
+    on_too_large(watch, chunk->largest_response);
     return;
   }
   streams_.send_events(watch, chunk->messages, chunk->events);
-  if (chunk->bytes() > large_limits_.small_response) {
-    const WatchStreamId stream = watch.spec.stream;
-    large_chunks_.push_back({stream, chunk->bytes(), env_.now() + large_limits_.time_to_send,
-                             streams_.unsent_bytes(stream)});
+  if (watch.reservation) {
+    watch.has_large_chunk = false;
+    watch.reservation->begin_sending(chunk->bytes(), env_.now());
+    large_chunks_.push_back({watch.spec.stream, std::move(watch.reservation)});
   }
   watches_.end_chunk(watch, chunk->next, chunk->done);
 }
 
-void WatchCatchUp::on_too_large(Watch& watch) {
-  if (!round_permits_large_chunks_) {
-    watches_.block(watch);
-    waiting_for_memory_.push_back(watch.spec.stream);
-  } else if (round_max_chunk_bytes_ < streams_.max_response_bytes(watch.spec.stream)) {
-    streams_.cancel(watch, reason_of(status_of(fault::kTooManyRequests)));
-  } else {
+void WatchCatchUp::on_too_large(Watch& watch, std::size_t bytes) {
+  if (bytes > streams_.max_response_bytes(watch.spec.stream)) {
     streams_.cancel(
         watch,
         "the events of one revision exceed --max-response-bytes or "
         "--max-json-response-bytes; watch fewer keys, omit prev_kv, or raise --memory-budget");
+  } else if (watch.reservation) {
+    streams_.cancel(watch, reason_of(status_of(fault::kTooManyRequests)));
+  } else {
+    watch.has_large_chunk = true;
+    watches_.end_chunk(watch, watch.next(), /*is_last=*/false);
   }
 }
 
@@ -209,7 +215,9 @@ void WatchCatchUp::check_invariants() const {
   QUORATE_ASSERT(slow_checks_.size() == slow_since_.size());
   for (const auto& [key, watch] : watches_) {
     QUORATE_ASSERT(!watch.is<Watch::Blocked>() || slow_since_.contains(watch.spec.stream) ||
-                   std::ranges::count(waiting_for_memory_, watch.spec.stream) > 0);
+                   std::ranges::count(waiting_for_memory_, key, &MemoryWaiter::watch) > 0);
+    QUORATE_ASSERT(!watch.is<Watch::ReadingChunk>() ||
+                   watch.has_large_chunk == (watch.reservation != nullptr));
   }
 }
 

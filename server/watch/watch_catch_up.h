@@ -5,14 +5,15 @@
 // another snapshot. The worker reads and encodes only one round of a few chunks before they are
 // sent, however many watches are behind.
 //
-// A chunk contains at least one whole revision, which can be huge after a deletion. Such chunks
-// have the limits of large ranges (LongReadLimits): while those that clients are still receiving
-// fill their share of the memory, a watch with a further one waits. It does not wait for a client
-// that has stalled, but is canceled if both chunks together would endanger the member. Small chunks
-// neither wait nor are refused.
+// A chunk contains at least one whole revision, which can be huge after a deletion. The worker
+// stops reading such a chunk when it exceeds the size of a small response. The watch then waits for
+// a reservation (response_memory.h), and reads the chunk again. The watch is canceled if the chunk
+// does not fit beside the responses of stalled clients. Small chunks neither wait nor are refused.
 #pragma once
 
+#include <deque>
 #include <map>
+#include <memory>
 #include <vector>
 
 #include "env/env.h"
@@ -30,12 +31,13 @@ class WatchCatchUp {
     bool needs_turn = false;  // some watches have lost their places, so work remains
   };
 
-  WatchCatchUp(env::Env& env, const ServiceContext& context, WatchSet& watches,
-               WatchStreams& streams, LiveDelivery& live)
+  WatchCatchUp(env::Env& env, ServiceContext& context, WatchSet& watches, WatchStreams& streams,
+               LiveDelivery& live)
       : env_(env),
         backend_(context.backend),
         limits_(context.settings.watches),
         large_limits_(context.settings.long_reads),
+        memory_(context.response_memory),
         watches_(watches),
         streams_(streams),
         live_(live) {}
@@ -52,40 +54,45 @@ class WatchCatchUp {
   // Returns the time at which check_blocked() has work again.
   [[nodiscard]] Instant next_check(Instant now) const;
 
-  // Asserts that the stream of each blocked watch will be checked again.
+  // Asserts that the stream of each blocked watch will be checked again, and that no watch reads a
+  // large chunk without a reservation.
   void check_invariants() const;
 
  private:
   // A large chunk that a client is receiving.
   struct SentChunk {
     WatchStreamId stream = 0;
-    std::size_t bytes = 0;
-    Instant deadline;        // after this time, the client counts as stalled
-    std::size_t unsent = 0;  // the stream's unsent bytes when the deadline was set
+    std::unique_ptr<Reservation> reservation;
+  };
+
+  struct MemoryWaiter {
+    WatchStreamId stream = 0;
+    WatchKey watch = 0;
   };
 
   void advance(Watch& watch);
   void check_slow_streams(Instant now);
   void check_large_chunks(Instant now);
-  [[nodiscard]] bool has_memory_for_large_chunk(Instant now) const;
-  [[nodiscard]] std::size_t max_chunk_bytes(Instant now) const;
+  void check_memory_waiters(Instant now);
+  [[nodiscard]] bool try_reserve(Instant now);
   [[nodiscard]] HistoryRead next_read_of(const Watch& watch) const;
   void send_chunk(Watch& watch, const Result<EncodedChunk>& chunk);
-  void on_too_large(Watch& watch);
+  void on_too_large(Watch& watch, std::size_t bytes);
 
   env::Env& env_;
   Backend& backend_;
   const WatchLimits& limits_;
   const LongReadLimits& large_limits_;
+  ResponseMemory& memory_;
   WatchSet& watches_;
   WatchStreams& streams_;
   LiveDelivery& live_;
 
   bool is_round_running_ = false;
-  bool round_permits_large_chunks_ = true;
-  std::size_t round_max_chunk_bytes_ = SIZE_MAX;
+  // The waiting watches share one place in the queue, so that watches and ranges take turns.
+  std::unique_ptr<Reservation> next_reservation_;
   std::vector<SentChunk> large_chunks_;
-  std::vector<WatchStreamId> waiting_for_memory_;
+  std::deque<MemoryWaiter> waiting_for_memory_;
   std::map<WatchStreamId, Instant> slow_since_;
   std::multimap<Instant, WatchStreamId> slow_checks_;  // the next check of each slow stream
 };

@@ -363,6 +363,7 @@ class FullMemoryTest : public LargeRevisionTest {
     context.settings.long_reads.memory = 8000;
     client.read_slowly();
     delete_under_watch();
+    run_hub();
     EXPECT_EQ(hub.sizes().events, 10U);
     pb::WatchRequest request;
     request.mutable_create_request()->set_key("a");
@@ -433,6 +434,29 @@ TEST_F(FullMemoryTest, AWaitingWatchLearnsThatItsRevisionWasCompacted) {
   run_hub();
   EXPECT_TRUE(last_of(waiter).canceled());
   EXPECT_EQ(last_of(waiter).compact_revision(), revision);
+}
+
+TEST_F(FullMemoryTest, WatchesAndRangesTakeTurns) {
+  Reservation range{context.response_memory, 8000};
+  waiter.read_slowly();
+  client.read_all();
+  run_hub();
+  EXPECT_EQ(last_of(waiter).events_size(), 10);
+  EXPECT_FALSE(range.try_acquire(env.now()));
+  EXPECT_LT(env.alarm(), env.now() + std::chrono::seconds{1});
+  waiter.read_all();
+  run_hub();
+  EXPECT_TRUE(range.try_acquire(env.now()));
+}
+
+TEST_F(FullMemoryTest, AWaitingWatchWhoseClientBecomesSlowKeepsNoMemory) {
+  waiter.crowd();
+  client.read_all();
+  run_hub();
+  EXPECT_TRUE(Reservation(context.response_memory, 8000).try_acquire(env.now()));
+  waiter.leave_room();
+  run_hub();
+  EXPECT_EQ(last_of(waiter).events_size(), 10);
 }
 
 TEST_F(FullMemoryTest, ASmallRevisionDoesNotWait) {

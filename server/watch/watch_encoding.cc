@@ -120,6 +120,7 @@ Result<EncodedChunk> encode_history(env::Env& env, WatchFormat format, const Wat
     return true;
   };
   QUORATE_RETURN_IF_ERROR(kv::visit_events(view, request, *chunk, plan));
+  encoded.largest_response = largest;
   encoded.is_too_large = largest > max_response_bytes;
   if (!encoded.is_too_large) {
     if (largest > kHugeResponseBytes) {

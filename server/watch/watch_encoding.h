@@ -31,7 +31,8 @@ struct EncodedChunk {
   bool compacted = false;
   kv::Revision next;
   bool done = false;
-  bool is_too_large = false;  // a response would exceed the limit, so there are no messages
+  bool is_too_large = false;         // a response would exceed the limit, so there are no messages
+  std::size_t largest_response = 0;  // in bytes; only a lower bound if `is_too_large`
   std::vector<Bytes> messages = {};
   std::size_t events = 0;
 

@@ -9,7 +9,7 @@
 //                    v         |              v                 |
 //                  Live <--> [             Behind            ] <+
 //
-// A watch also goes from ReadingChunk to Blocked if there is no memory for its next revision.
+// A watch is also blocked while there is no memory for its next revision.
 //
 // A watch that is not live keeps no events, but only the revision at which it continues. So it
 // receives each event once and in order. A watch can be removed in any state.
@@ -20,6 +20,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -27,6 +28,7 @@
 #include <variant>
 
 #include "quorate/time.h"
+#include "server/calls/response_memory.h"
 #include "server/store/watch_history.h"
 #include "server/watch/watch_table.h"
 
@@ -104,6 +106,9 @@ class Watch {
   const WatchKey key;
   const WatchSpec spec;
   Instant last_sent;  // used only by WatchStreams
+  // If the next chunk of history is large, WatchCatchUp reserves memory before it reads the chunk.
+  bool has_large_chunk = false;
+  std::unique_ptr<Reservation> reservation;
 
  private:
   friend class WatchSet;

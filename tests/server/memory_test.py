@@ -124,6 +124,23 @@ def test_the_watches_of_a_large_deletion_stay_within_the_budget(cluster):
     assert member.memory() < 256 * MIB
 
 
+def test_a_large_list_and_a_large_revision_do_not_displace_each_other(cluster):
+    member = cluster.start_single("--memory-budget=256MiB")
+    size = 100
+    fill(member, range(size * KEYS_PER_MIB), KEYS_PER_MIB)
+    revision = int(member.call("kv/deleterange", key=encoded("k"), range_end=encoded("l"))["header"]["revision"])
+    listing = Call(member, "KV.Range", **keys_of(size), revision=revision - 1)
+    until(lambda: member.metric("etcd_network_client_grpc_sent_bytes_total") > size * MIB, "the list has its response")
+    watch = Call(member, "Watch.Watch", create_request={**keys_of(size), "start_revision": revision, "prev_kv": True})
+    wait_until_nothing_more_is_sent(member)
+    with contextlib.closing(listing.responses()) as responses:
+        assert [len(each.kvs) for each in itertools.islice(responses, 1)] == [size * KEYS_PER_MIB]
+    with contextlib.closing(watch.responses()) as responses:
+        assert [len(each.events) for each in itertools.islice(responses, 2)] == [0, size * KEYS_PER_MIB]
+    print(f"peak of the resident memory: {member.memory() // MIB} MiB")
+    assert member.memory() < 256 * MIB
+
+
 def test_the_watches_of_many_small_deletions_of_large_values_stay_within_the_budget(cluster):
     member = cluster.start_single("--memory-budget=256MiB")
     keys, watch_count = [key(number) for number in range(32)], 6

@@ -356,7 +356,7 @@ void SimulatedServer::adjust_settings(server::ServiceSettings& limits) {
   limits.watches.checks_invariants = true;
   if (setup_.draws_settings) {
     draw_limits(machine_.random(), limits);
-    refuses_reads_ = limits.long_reads.memory < server::LongReadLimits{}.memory;
+    refuses_reads_ = limits.long_reads.small_response < server::LongReadLimits{}.small_response;
   }
 }
 
