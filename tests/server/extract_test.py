@@ -85,6 +85,40 @@ def test_a_killed_member_gives_what_its_cluster_has_answered(etcd, cluster, file
     assert content(restore(etcd)) == expected
 
 
+def test_writes_that_only_one_stopped_member_has_can_be_rescued(cluster, folder, extract, restore):
+    """Causes the three faults that docs/server/members.md describes, and follows its steps."""
+    def prepare_replacement(member):
+        old_directory = member.data.rename(folder / f"replaced-{member.name}")
+        cluster.remove(member)
+        cluster.add(member)
+        member.flags.append("--initial-cluster-state=existing")
+        return old_directory
+
+    a, b, c = cluster.start_new("abc")
+    cluster.move_leader(b)
+    c.stop()
+    prepare_replacement(c)
+    a.put("earlier", "1")
+    a.stop()
+    c.start()
+    b.put("lost", "2")
+    b.kill()
+    c.kill()
+    shutil.rmtree(c.data)
+    a.launch()
+    a.wait_for_log("a peer cannot be reached")  # a is not ready without a majority, but it answers c
+    c.start()
+    a.wait_until_ready()
+    assert a.get("lost") is None
+
+    old_directory = prepare_replacement(b)
+    b.start()
+    cluster.wait_for_equal_hashes()
+    assert extract(old_directory).returncode == 0
+    a.put("lost", restore().get("lost"))
+    assert [(each.get("earlier"), each.get("lost")) for each in (a, b, c)] == [("1", "2")] * 3
+
+
 def test_a_restored_member_gives_its_raft_snapshot_and_its_log(cluster, file, extract, restore):
     first = cluster.start_single()
     first.put("k", "1")
