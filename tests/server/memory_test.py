@@ -141,6 +141,28 @@ def test_a_large_list_and_a_large_revision_do_not_displace_each_other(cluster):
     assert member.memory() < 256 * MIB
 
 
+def test_many_lists_and_large_revisions_take_turns(cluster):
+    """Two threads of the member share the queue for memory, so the nightly tests repeat this with ThreadSanitizer."""
+    member = cluster.start_single("--memory-budget=256MiB")
+    size, rounds = 9, 8  # a list of this size does not fit beside the reservation of a watch
+    fill(member, range(size * KEYS_PER_MIB), KEYS_PER_MIB)
+    revision = int(member.call("kv/deleterange", key=encoded("k"), range_end=encoded("l"))["header"]["revision"])
+
+    def listed_pairs(_):
+        with contextlib.closing(Call(member, "KV.Range", **keys_of(size), revision=revision - 1).responses()) as responses:
+            return len(next(responses).kvs)
+
+    def deleted_pairs(_):
+        watch = Call(member, "Watch.Watch", create_request={**keys_of(size), "start_revision": revision, "prev_kv": True})
+        with contextlib.closing(watch.responses()) as responses:
+            return next(len(each.events) for each in responses if each.events)
+
+    with ThreadPoolExecutor(2) as listers, ThreadPoolExecutor(2) as watchers:
+        listed, deleted = listers.map(listed_pairs, range(rounds)), watchers.map(deleted_pairs, range(rounds))
+    assert list(listed) == list(deleted) == [size * KEYS_PER_MIB] * rounds
+    assert member.stop() == 0
+
+
 def test_the_watches_of_many_small_deletions_of_large_values_stay_within_the_budget(cluster):
     member = cluster.start_single("--memory-budget=256MiB")
     keys, watch_count = [key(number) for number in range(32)], 6
