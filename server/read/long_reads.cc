@@ -12,7 +12,7 @@ namespace {
 
 // How often the actor looks for large responses that their clients have received.
 constexpr Duration kSentCheckInterval = std::chrono::milliseconds{10};
-constexpr Duration kOverdueCheckInterval = std::chrono::seconds{1};
+constexpr Duration kStalledCheckInterval = std::chrono::seconds{1};  // if all clients are stalled
 
 }  // namespace
 
@@ -66,7 +66,7 @@ void LongReads::turn() {
     actor_->wake();
   }
   free_sent_responses();
-  check_stalled();
+  check_blocked();
   if (!new_reads_.empty()) {
     begin(std::move(new_reads_.front()));
     new_reads_.pop_front();
@@ -83,10 +83,10 @@ void LongReads::turn() {
   const Instant now = env_.now();
   const bool is_sending = std::ranges::any_of(
       sent_, [now](const SentResponse& each) { return !each.reservation->is_stalled(now); });
-  if (is_sending || !waiting_.empty() || !stalled_.empty()) {
+  if (is_sending || !waiting_.empty() || !blocked_.empty()) {
     actor_->alarm(now + kSentCheckInterval);
   } else {
-    actor_->alarm(sent_.empty() ? kNever : now + kOverdueCheckInterval);
+    actor_->alarm(sent_.empty() ? kNever : now + kStalledCheckInterval);
   }
 }
 
@@ -129,28 +129,28 @@ bool LongReads::client_is_ready(const LongRead& read) {
   if (read.repeat) {
     read.reply.when_room(read.repeat);
   } else {
-    stalled_.push_back({read, env_.now() + limits_.stall});
+    blocked_.push_back({read, env_.now() + limits_.stall});
   }
   return false;
 }
 
-// Continues the stalled responses. They have a deadline, because their views keep compacted changes
+// Continues the blocked responses. They have a deadline, because their views keep compacted changes
 // on the disk. After a timeout, clients know that their write may have been executed.
-void LongReads::check_stalled() {
+void LongReads::check_blocked() {
   const Instant now = env_.now();
-  if (now < next_stall_check_) {
+  if (now < next_blocked_check_) {
     return;
   }
-  for (StalledRead& each : std::exchange(stalled_, {})) {
+  for (BlockedRead& each : std::exchange(blocked_, {})) {
     if (each.read.reply.over() || each.read.reply.has_room()) {
       begin(std::move(each.read));
     } else if (now >= each.deadline) {
       each.read.reply.finish(status_of(fault::kTimedOut));
     } else {
-      stalled_.push_back(std::move(each));
+      blocked_.push_back(std::move(each));
     }
   }
-  next_stall_check_ = env_.now() + kSentCheckInterval;
+  next_blocked_check_ = env_.now() + kSentCheckInterval;
 }
 
 // Answers the call, or lets it wait. A waiting read forgets the keys that it has found, because the

@@ -59,7 +59,7 @@ class LongReads {
   };
 
   // The response to a write whose client has no room for it yet.
-  struct StalledRead {
+  struct BlockedRead {
     LongRead read;
     Instant deadline;
   };
@@ -72,7 +72,7 @@ class LongReads {
   // ---- Only for the actor
   void turn();
   [[nodiscard]] bool client_is_ready(const LongRead& read);
-  void check_stalled();
+  void check_blocked();
   void compare_some();
   void begin(LongRead read);
   [[nodiscard]] bool try_reserve(WaitingRead& waiting);
@@ -86,8 +86,8 @@ class LongReads {
   std::deque<LongRead> new_reads_;
   std::deque<LongRead> undecided_;
   std::deque<WaitingRead> waiting_;
-  std::vector<StalledRead> stalled_;
-  Instant next_stall_check_ = Instant::min();
+  std::vector<BlockedRead> blocked_;
+  Instant next_blocked_check_ = Instant::min();
   std::vector<SentResponse> sent_;
   std::size_t freed_bytes_ = 0;  // that the allocator may still hold
   ActorPool short_readers_{env_, "short reads", limits_.short_readers};
