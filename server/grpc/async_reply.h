@@ -56,6 +56,7 @@ class SendBacklog {
   // ---- Only from the connection's actor
 
   // Returns the number of bytes for which the client's flow-control windows have no room yet.
+  // A small message counts with its whole size until its last byte is sent.
   [[nodiscard]] std::size_t unsent() const { return unsent_.load(std::memory_order_relaxed); }
   void set_unsent(std::size_t bytes) {
     unsent_.store(bytes, std::memory_order_relaxed);
@@ -115,6 +116,7 @@ struct ReplyChannel {
   std::atomic<bool> over{false};
   std::atomic<std::size_t> in_mailbox{0};  // bytes of messages in the mailbox
   std::atomic<std::size_t> unsent{0};      // bytes for which the client's window has no room yet
+  std::atomic<std::size_t> retained{0};    // see Reply::retained_bytes()
   std::shared_ptr<SendBacklog> backlog;    // null if the connection serves one call at a time
   std::size_t max_message_bytes = kMaxMessage;  // set before the first reply exists
 
@@ -203,6 +205,10 @@ class Reply {
   [[nodiscard]] std::size_t unsent_bytes() const {
     return channel_->in_mailbox.load(std::memory_order_relaxed) +
            channel_->unsent.load(std::memory_order_relaxed);
+  }
+  // Returns how many sent bytes are still in memory, because the rest of their message is unsent.
+  [[nodiscard]] std::size_t retained_bytes() const {
+    return channel_->retained.load(std::memory_order_relaxed);
   }
 
   // Returns whether the calls of this client together have few enough unsent bytes for a large

@@ -151,8 +151,21 @@ void Connection::flush() {
   if (!full_ && session_->is_over()) {
     leave();
   }
+  record_progress();
   count_memory();
 }
+
+void Connection::record_progress() {
+  const std::size_t unsent = session_->unsent();
+  if (unsent <= context_.options.small_response) {
+    stalls_at_ = kNever;
+  } else if (stalls_at_ == kNever || sent_bytes_ >= sent_bytes_goal_) {
+    stalls_at_ = context_.now() + context_.options.time_to_send;
+    sent_bytes_goal_ = sent_bytes_ + unsent / 10;
+  }
+}
+
+bool Connection::is_stalled() const { return stalls_at_ != kNever && context_.now() >= stalls_at_; }
 
 // Copies `piece` to the output buffer. Other connections use the same buffer, so flush() must pass
 // the buffer's content to the stream before it returns.

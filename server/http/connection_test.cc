@@ -19,11 +19,14 @@ class ConnectionTest : public ::testing::Test, private ConnectionOwner {
     events->received(bytes);
     flush();
   }
+  void read_some() {
+    unsent = 0;
+    events->drained();
+    flush();
+  }
   void read_all() {
     while (unsent > 0) {
-      unsent = 0;
-      events->drained();
-      flush();
+      read_some();
     }
   }
   void flush() {
@@ -60,6 +63,7 @@ class ConnectionTest : public ::testing::Test, private ConnectionOwner {
   static HttpOptions options() {
     HttpOptions options;
     options.max_unsent = 10;
+    options.small_response = 1000;
     options.max_waiting_frames = 10;
     options.max_queued_writes = 10;
     return options;
@@ -68,7 +72,7 @@ class ConnectionTest : public ::testing::Test, private ConnectionOwner {
   void closed(Connection& /*connection*/) override {}
   BytesBuilder& output_buffer() override { return builder_; }
 
-  BytesBuilder builder_{std::size_t{64} << 10U};
+  BytesBuilder builder_{std::size_t{2} << 20U};
 };
 
 TEST_F(ConnectionTest, ReadsFromASlowClientUnlessTooManyFramesAreUnsent) {
@@ -102,6 +106,26 @@ TEST_F(ConnectionTest, AClientThatClosesItsSendingSideDuringACallIsDisconnected)
   say("POST /v3/kv/range HTTP/1.1\r\nHost: a\r\nContent-Length: 18\r\n\r\n{\"key\":\"aG9sZA==\"}");
   ASSERT_EQ(world.seen.held.size(), 1U);
   EXPECT_FALSE(events->half_closed());
+}
+
+TEST_F(ConnectionTest, IsStalledOnlyWhileALargeResponseMakesLittleProgress) {
+  say("POST /v3/kv/range HTTP/1.1\r\nHost: a\r\nContent-Length: 18\r\n\r\n{\"key\":\"aG9sZA==\"}");
+  const Duration time_to_send = world.options().time_to_send;
+  world.pass(time_to_send);
+  pb::RangeResponse response;
+  response.add_kvs()->set_value(std::string(750'000, 'v'));  // a tenth of its JSON has two pieces
+  world.seen.held.at(0).send(rpc::encode(response));
+  world.seen.held.at(0).finish({});
+  flush();
+  EXPECT_FALSE(connection.is_stalled());
+  world.pass(time_to_send);
+  read_some();
+  EXPECT_TRUE(connection.is_stalled());
+  read_some();
+  EXPECT_FALSE(connection.is_stalled());
+  read_all();
+  world.pass(time_to_send);
+  EXPECT_FALSE(connection.is_stalled());
 }
 
 TEST_F(ConnectionTest, TheSocketIsNotReadWhileEarlierInputWaitsAndMemoryIsScarce) {

@@ -68,6 +68,8 @@ class Exchange {
 
   // Returns the number of response bytes that are not sent yet.
   [[nodiscard]] virtual std::size_t unsent() const = 0;
+  // Returns how many sent bytes are still in memory, because the rest of their buffer is unsent.
+  [[nodiscard]] virtual std::size_t retained() const = 0;
   // Returns the counter of unsent bytes that all exchanges of the connection share. Returns null if
   // the connection serves one request at a time.
   [[nodiscard]] virtual std::shared_ptr<rpc::SendBacklog> backlog() const { return nullptr; }

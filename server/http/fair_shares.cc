@@ -113,11 +113,21 @@ void FairShares::set_memory(MeteredConnection& connection, std::size_t bytes) {
   connection.client_->memory += bytes - before;
   memory_ += bytes - before;
   while (memory_ > options_.max_connection_memory) {
-    const auto largest = std::ranges::max_element(
-        clients_, {}, [](const auto& entry) { return entry.second.memory; });
-    (*std::ranges::max_element(largest->second.connections, {}, &MeteredConnection::memory_))
-        ->close();
+    choose_connection_to_close().close();
   }
+}
+
+// If only the size counted, a few stalled clients would make each larger response fail.
+MeteredConnection& FairShares::choose_connection_to_close() const {
+  for (const auto& [key, client] : clients_) {
+    const auto stalled = std::ranges::find_if(client.connections, &MeteredConnection::is_stalled);
+    if (stalled != client.connections.end()) {
+      return **stalled;
+    }
+  }
+  const auto largest =
+      std::ranges::max_element(clients_, {}, [](const auto& entry) { return entry.second.memory; });
+  return **std::ranges::max_element(largest->second.connections, {}, &MeteredConnection::memory_);
 }
 
 bool FairShares::may_read_ahead(std::size_t buffered) const {

@@ -9,7 +9,7 @@
 // - Writes. If too many of them wait, the busy clients are refused (write_queue.h).
 // - Handshakes. An IP address may begin only a certain number of TLS handshakes per second.
 // - Connections and memory. If all clients together exceed a limit, the client with the largest
-//   part loses a connection.
+//   part loses a connection. If memory is short, stalled connections are closed first.
 #pragma once
 
 #include <cstddef>
@@ -60,6 +60,8 @@ class MeteredConnection {
   virtual void take_turn() = 0;
   // Closes the connection, and calls FairShares::remove().
   virtual void close() = 0;
+  // Returns whether the client has stopped reading a large amount of output.
+  [[nodiscard]] virtual bool is_stalled() const = 0;
 
  private:
   friend class FairShares;
@@ -115,6 +117,7 @@ class FairShares {
   void link(MeteredConnection& connection, ClientShare& client);
   static void enqueue(MeteredConnection& connection, ClientShare::Connections& queue);
   static void dequeue(MeteredConnection& connection);
+  [[nodiscard]] MeteredConnection& choose_connection_to_close() const;
   bool admit_handshake(ClientShare& client, Instant now) const;
   Instant admit_waiting_handshakes(Instant now);
   void schedule(ClientShare& client);

@@ -15,6 +15,8 @@ namespace {
 // If more bytes than this wait behind the current request, the session stops reading. The limit is
 // small, because these requests are later processed outside of the client's turn (fair_shares.h).
 constexpr std::size_t kMaxPending = 1024;
+// The connection copies each piece of the output, and takes the next one when its socket has room.
+constexpr std::size_t kOutputPiece = std::size_t{64} << 10U;
 constexpr std::string_view kEndOfLine = "\r\n";
 
 std::string plain_answer(int status, std::string_view text, std::string_view connection) {
@@ -202,7 +204,7 @@ bool Http1Session::process_next(std::string_view& bytes) {
   if (current_ && current_->received_all) {
     return false;
   }
-  held_back_ = !current_ && !out_.empty();
+  held_back_ = !current_ && unsent() > 0;
   if (held_back_) {
     return false;
   }
@@ -283,21 +285,31 @@ void Http1Session::wait_for_client() {
 }
 
 std::string_view Http1Session::produce() {
-  finished_.clear();
-  if (out_.empty() && std::exchange(held_back_, false)) {
-    advance();
+  if (unsent() == 0) {
+    finished_.clear();
+    if (std::exchange(held_back_, false)) {
+      advance();
+    }
   }
-  sending_ = std::exchange(out_, {});
-  if (!sending_.empty() && current_ && current_->receiver && !current_->finished) {
-    current_->receiver->on_sent();
+  if (sent_ == sending_.size()) {
+    std::exchange(out_, {}).swap(sending_);  // an assignment may keep the old, large buffer
+    sent_ = 0;
   }
-  return sending_;
+  const std::string_view piece = std::string_view{sending_}.substr(sent_, kOutputPiece);
+  sent_ += piece.size();
+  const CurrentExchange* const sender =
+      current_ || finished_.empty() ? current_.get() : finished_.back().get();
+  if (!piece.empty() && sender != nullptr && sender->receiver) {
+    sender->receiver->on_sent();
+  }
+  return piece;
 }
 
 // Counts an unsent response as at most half of the limit. Http2Session::memory() explains why.
 std::size_t Http1Session::memory() const {
   const std::size_t body = current_ && current_->receiver ? current_->receiver->buffered() : 0;
-  return pending_.size() + body + std::min(out_.size(), context_.options.max_connection_memory / 2);
+  return pending_.size() + body +
+         std::min(out_.size() + sending_.size(), context_.options.max_connection_memory / 2);
 }
 
 void Http1Session::drain() {

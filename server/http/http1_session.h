@@ -27,7 +27,10 @@ class Http1Session final : public Session {
   void receive(std::string_view bytes) override;
   std::string_view produce() override;
   [[nodiscard]] std::size_t memory() const override;
-  [[nodiscard]] bool is_over() const override { return has_ended_ && out_.empty(); }
+  [[nodiscard]] std::size_t unsent() const override {
+    return out_.size() + sending_.size() - sent_;
+  }
+  [[nodiscard]] bool is_over() const override { return has_ended_ && unsent() == 0; }
   [[nodiscard]] bool has_read_everything() const override { return read_everything_; }
   void drain() override;
   bool on_half_close() override;
@@ -51,7 +54,10 @@ class Http1Session final : public Session {
     rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) override {
       return session_.owner_.admit_request(bytes, overload);
     }
-    [[nodiscard]] std::size_t unsent() const override { return session_.out_.size(); }
+    [[nodiscard]] std::size_t unsent() const override { return session_.unsent(); }
+    [[nodiscard]] std::size_t retained() const override {
+      return session_.sent_ < session_.sending_.size() ? session_.sent_ : 0;
+    }
 
     std::unique_ptr<Receiver> receiver;
     bool received_all = false;  // the receiver has the whole request
@@ -80,11 +86,13 @@ class Http1Session final : public Session {
   SessionOwner& owner_;
   Http1Parser parser_;
   std::unique_ptr<CurrentExchange> current_;
-  // Finished exchanges. They exist until produce(), because one of them may be on the call stack.
+  // Finished exchanges. They exist until produce() has returned their responses, because their
+  // receivers report the progress, and one of them may be on the call stack.
   std::vector<std::unique_ptr<CurrentExchange>> finished_;
   std::string pending_;  // received, but not parsed yet
   std::string out_;
-  std::string sending_;
+  std::string sending_;   // the earlier output, which produce() returns in pieces
+  std::size_t sent_ = 0;  // of `sending_`
   bool advancing_ = false;
   bool last_ = false;  // no further request is served
   bool has_ended_ = false;

@@ -355,6 +355,32 @@ TEST(Http1Session, LongMessagesOfAStreamAreConvertedInTheBackgroundAndKeepTheirO
   EXPECT_TRUE(answer.ends_with("\"short\"}}\n\r\n0\r\n\r\n"));
 }
 
+TEST(Http1Session, ALargeResponseCountsUntilItsLastPieceIsSent) {
+  World world;
+  Client<Http1Session> client{world};
+  client.give(post("/v3/kv/range", R"({"key":"aG9sZA=="})") +
+              post("/v3/kv/range", R"({"key":"YQ=="})"));
+  const rpc::Reply reply = world.seen.held.at(0);
+  pb::RangeResponse response;
+  response.add_kvs()->set_value(std::string(300'000, 'v'));
+  reply.send(rpc::encode(response));
+  world.deliver();
+  EXPECT_GT(reply.unsent_bytes(), 300'000U);
+  reply.finish({});
+  world.deliver();
+  const std::size_t size = client.session().unsent();
+  for (std::size_t sent = 0; sent < size / 2;) {
+    sent += client.session().produce().size();
+    ASSERT_EQ(reply.unsent_bytes(), size - sent);
+    EXPECT_EQ(reply.retained_bytes(), sent);
+    EXPECT_GE(client.session().memory(), size);
+  }
+  client.collect();
+  EXPECT_EQ(reply.unsent_bytes(), 0U);
+  EXPECT_TRUE(client.collect().ends_with(R"({"count":"1"})")) << "the pipelined request follows";
+  EXPECT_EQ(client.session().memory(), 0U);
+}
+
 TEST(Http1Session, ALongRequestIsParsedInTheBackground) {
   World world;
   std::vector<std::function<void()>> background;

@@ -47,6 +47,25 @@ TEST(Http2Session, ACallSeesEachSentFrameEvenAfterItsEnd) {
   EXPECT_GT(reply.unsent_bytes(), 0U);
 }
 
+TEST(Http2Session, AResponseCountsAsMemoryUntilItsLastByteIsSentOrItsCallIsCancelled) {
+  World world;
+  Http2Client client{world, SIZE_MAX, /*window=*/60'004};
+  client.reads = false;
+  const std::int32_t call = client.call(kRange, {range_of("hold")});
+  client.exchange();
+  const rpc::Reply reply = world.seen.held.at(0);
+  reply.send(Bytes::copy_of(std::string(60'000, 'v')));
+  reply.finish({});
+  client.exchange();
+  ASSERT_EQ(reply.unsent_bytes(), 1U);
+  EXPECT_EQ(reply.retained_bytes(), 59'999U);
+  EXPECT_GT(client.server().session().memory(), 60'000U);
+  client.cancel(call);
+  client.exchange();
+  EXPECT_EQ(reply.unsent_bytes() + reply.retained_bytes(), 0U);
+  EXPECT_EQ(client.server().session().memory(), 0U);
+}
+
 TEST(Http2Session, AHeadThatIsTooLargeIsRefused) {
   HttpOptions options;
   options.max_header_bytes = 1000;

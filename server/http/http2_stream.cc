@@ -200,10 +200,14 @@ rpc::RequestTicket Http2Stream::admit_request(std::size_t bytes, rpc::OverloadCl
   return session_.admit_request(bytes, overload);
 }
 
+// The backlog includes the retained bytes of a small response. Otherwise, a client could fill the
+// memory by leaving the last byte of each response unread.
 void Http2Stream::count_unsent(std::size_t now) {
-  rpc::SendBacklog& backlog = *session_.backlog();
-  backlog.set_unsent(backlog.unsent() + now - unsent_);
   unsent_ = now;
+  const std::size_t bytes =
+      now == 0 ? 0 : now + std::min(retained(), session_.context().options.small_response);
+  rpc::SendBacklog& backlog = *session_.backlog();
+  backlog.set_unsent(backlog.unsent() + bytes - std::exchange(in_backlog_, bytes));
 }
 
 void Http2Stream::submit_head(int status, const Headers& fields, bool is_all) {

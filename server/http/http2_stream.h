@@ -86,6 +86,7 @@ class Http2Stream final : public Exchange {
   void respond_only(int status, const Headers& fields) override;
   rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) override;
   [[nodiscard]] std::size_t unsent() const override { return unsent_; }
+  [[nodiscard]] std::size_t retained() const override { return sent_of_first_; }
   [[nodiscard]] std::shared_ptr<rpc::SendBacklog> backlog() const override;
 
  private:
@@ -118,6 +119,7 @@ class Http2Stream final : public Exchange {
   Ring<Bytes> queue_;
   std::size_t sent_of_first_ = 0;
   std::size_t unsent_ = 0;
+  std::size_t in_backlog_ = 0;  // the part of this stream in the backlog of the session
 };
 
 }  // namespace quorate::http

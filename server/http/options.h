@@ -80,6 +80,11 @@ struct HttpOptions {
   // If all streams of a connection together have this many unsent bytes, the next message ends its
   // call.
   std::size_t max_client_bytes = std::size_t{64} << 20U;
+  // The services reserve memory for larger responses, and the port limits the smaller ones.
+  std::size_t small_response = std::size_t{4} << 20U;
+  // A connection with more unsent bytes than a small response is stalled if it does not send a
+  // tenth of them in this time. The services wait longer before they send others beside it.
+  Duration time_to_send = std::chrono::seconds{20};
   // If this many HTTP/2 frames without a body are unsent, the server stops reading from the
   // connection.
   std::size_t max_waiting_frames = 10'000;

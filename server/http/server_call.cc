@@ -31,7 +31,11 @@ ServerCall::ServerCall(const CallContext& call_context, Exchange& exchange,
   }
 }
 
-ServerCall::~ServerCall() { end(rpc::Code::kCancelled); }
+ServerCall::~ServerCall() {
+  end(rpc::Code::kCancelled);
+  channel_->unsent.store(0, std::memory_order_relaxed);
+  channel_->retained.store(0, std::memory_order_relaxed);
+}
 
 void ServerCall::begin() {
   handler_ = method_.begin(*this);
@@ -163,7 +167,8 @@ void ServerCall::send_unchecked(const Bytes& message) {
   rpc::MethodCounts::add(method_.counts->messages_sent, 1);
   rpc::MethodCounts::add(method_.counts->bytes_sent, message.size());
   put_message(message);
-  channel_->unsent.store(exchange_.unsent(), std::memory_order_relaxed);
+  // The JSON gateway keeps the response of a call without a stream until finish().
+  channel_->unsent.store(std::max(exchange_.unsent(), message.size()), std::memory_order_relaxed);
 }
 
 void ServerCall::finish(const rpc::Status& status) {
@@ -198,6 +203,7 @@ void ServerCall::on_sent() {
   const std::size_t unsent = exchange_.unsent();
   exempt_.limit_to(unsent);
   channel_->unsent.store(unsent, std::memory_order_relaxed);
+  channel_->retained.store(exchange_.retained(), std::memory_order_relaxed);
 }
 
 void ServerCall::on_end(std::function<void(rpc::Code)> callback) {

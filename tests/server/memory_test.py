@@ -1,7 +1,9 @@
 """Tests the memory budget with real members."""
 
 import contextlib
+import http.client
 import itertools
+import json
 import socket
 import struct
 from concurrent.futures import ThreadPoolExecutor
@@ -161,6 +163,20 @@ def test_many_lists_and_large_revisions_take_turns(cluster):
         listed, deleted = listers.map(listed_pairs, range(rounds)), watchers.map(deleted_pairs, range(rounds))
     assert list(listed) == list(deleted) == [size * KEYS_PER_MIB] * rounds
     assert member.stop() == 0
+
+
+def test_idle_connections_do_not_keep_their_json_responses(cluster):
+    member = cluster.start_single("--memory-budget=256MiB")
+    size = 8
+    fill(member, range(size * KEYS_PER_MIB), KEYS_PER_MIB)
+    with contextlib.ExitStack() as pool:
+        for _ in range(30):
+            connection = http.client.HTTPConnection(member.host, member.client_port, TIMEOUT)
+            pool.callback(connection.close)
+            connection.request("POST", "/v3/kv/range", json.dumps({"key": encoded("k"), "range_end": encoded("l")}))
+            assert len(json.load(connection.getresponse())["kvs"]) == size * KEYS_PER_MIB
+    print(f"peak of the resident memory: {member.memory() // MIB} MiB")
+    assert member.memory() < 256 * MIB
 
 
 def test_the_watches_of_many_small_deletions_of_large_values_stay_within_the_budget(cluster):
