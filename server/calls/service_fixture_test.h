@@ -301,6 +301,7 @@ class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
   }
   ~TestCall() override {
     channel_->receiver = nullptr;
+    read_all();
     leave_room();
   }
 
@@ -325,8 +326,16 @@ class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
   void set_client_version(std::string version) { metadata_.client_version = std::move(version); }
   // From now on, sent messages count as unsent until read_all().
   void read_slowly() { reads_slowly_ = true; }
-  void read(std::size_t bytes) { channel_->unsent.fetch_sub(bytes); }
-  void read_all() { channel_->unsent.store(0); }
+  void read(std::size_t bytes) {
+    channel_->unsent.fetch_sub(bytes);
+    channel_->retained.fetch_add(bytes);
+  }
+  void read_all() {
+    channel_->unsent.store(0);
+    channel_->retained.store(0);
+  }
+  // Simulates the JSON gateway, which frees a message long before the client has its copy.
+  void free_messages() { sent_.clear(); }
   // Simulates a connection with a full send buffer, until leave_room().
   void crowd() {
     channel_->backlog = std::make_shared<rpc::SendBacklog>(1);

@@ -246,9 +246,12 @@ void LongReads::free_sent_responses() {
   for (SentResponse& each : std::exchange(sent_, {})) {
     each.buffer.recycle();  // empties the buffer if the connection no longer refers to it
     if (each.buffer.room() == each.capacity) {
-      freed_bytes_ += each.capacity;
-    } else {
-      each.reservation->record_unsent(each.reply.unsent_bytes(), env_.now());
+      each.buffer = {};
+      freed_bytes_ += std::exchange(each.capacity, 0);
+    }
+    const std::size_t unsent = each.reply.unsent_bytes();  // a copy as JSON outlives the buffer
+    if (each.capacity > 0 || unsent > 0) {
+      each.reservation->record_unsent(unsent, env_.now());
       sent_.push_back(std::move(each));
     }
   }

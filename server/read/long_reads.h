@@ -47,7 +47,7 @@ class LongReads {
     std::unique_ptr<Reservation> reservation;
     rpc::Reply reply;
     BytesBuilder buffer;
-    std::size_t capacity = 0;
+    std::size_t capacity = 0;  // 0 when the buffer is freed
   };
 
   // A read that waits for memory.

@@ -452,6 +452,16 @@ TEST_F(LargeResponses, WaitUntilEarlierOnesAreSent) {
   EXPECT_TRUE(end_of(second).ok());
 }
 
+TEST_F(LargeResponses, WaitUntilTheJsonOfEarlierOnesIsSent) {
+  const auto first = read("large");
+  first->free_messages();
+  const auto second = read("large");
+  EXPECT_FALSE(second->is_finished());
+  first->read_all();
+  env.turn();
+  EXPECT_TRUE(end_of(second).ok());
+}
+
 TEST_F(LargeResponses, DoNotWaitForeverForAStalledClient) {
   const auto stalled = read("large");
   const auto second = read("large");

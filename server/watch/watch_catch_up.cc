@@ -97,7 +97,8 @@ Instant WatchCatchUp::next_check(Instant now) const {
 void WatchCatchUp::check_large_chunks(Instant now) {
   std::erase_if(large_chunks_, [this](const SentChunk& each) {
     return !streams_.contains(each.stream) ||
-           streams_.unsent_bytes(each.stream) <= limits_.unsent_bytes;
+           (streams_.unsent_bytes(each.stream) <= limits_.unsent_bytes &&
+            streams_.retained_bytes(each.stream) <= large_limits_.small_response);
   });
   for (const SentChunk& each : large_chunks_) {
     each.reservation->record_unsent(streams_.unsent_bytes(each.stream), now);
@@ -139,6 +140,7 @@ WatchCatchUp::Round WatchCatchUp::begin_round() {
       round.needs_turn = true;
     } else {
       round.reads.push_back(next_read_of(*watch));
+      round_reservations_.push_back(watch->reservation);
       key_bytes += watch->spec.key_bytes();
     }
   }
@@ -173,6 +175,7 @@ void WatchCatchUp::end_round(const HistoryResults& chunks, bool may_send) {
       send_chunk(*watch, chunk);
     }
   }
+  round_reservations_.clear();
 }
 
 void WatchCatchUp::send_chunk(Watch& watch, const Result<EncodedChunk>& chunk) {

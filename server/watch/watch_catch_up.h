@@ -62,7 +62,7 @@ class WatchCatchUp {
   // A large chunk that a client is receiving.
   struct SentChunk {
     WatchStreamId stream = 0;
-    std::unique_ptr<Reservation> reservation;
+    std::shared_ptr<Reservation> reservation;
   };
 
   struct MemoryWaiter {
@@ -89,6 +89,8 @@ class WatchCatchUp {
   LiveDelivery& live_;
 
   bool is_round_running_ = false;
+  // The worker finishes a chunk even if its watch is canceled, so the round shares the reservation.
+  std::vector<std::shared_ptr<Reservation>> round_reservations_;
   // The waiting watches share one place in the queue, so that watches and ranges take turns.
   std::unique_ptr<Reservation> next_reservation_;
   std::vector<SentChunk> large_chunks_;

@@ -353,6 +353,39 @@ TEST_F(LargeRevisionTest, CancelsOnlyItsWatchIfItExceedsTheLargestResponse) {
   EXPECT_EQ(hub.sizes().watches, 1U);
 }
 
+// The test decides when the worker reads the history.
+using SteppedReaderTest = ServiceTest;
+
+TEST_F(SteppedReaderTest, AChunkKeepsItsMemoryWhileItIsReadEvenIfItsClientHasLeft) {
+  context.settings.long_reads.small_response = 2000;
+  context.settings.long_reads.memory = 8000;
+  propose(kv::PutRequest{"a", std::string(5000, 'v')});
+  SteppedEnv hub_env;
+  SteppedEnv reader_env;
+  env::Worker reader{reader_env};
+  TestCall client{""};
+  WatchHub hub{hub_env, context, reader};
+  hub.begin(backend.store());
+  const auto has_free_memory_after_some_turns = [&] {
+    for (int i = 0; i < 9; ++i) {
+      hub_env.turn();
+    }
+    return Reservation{context.response_memory, 8000}.try_acquire(hub_env.now());
+  };
+  pb::WatchRequest request;
+  request.mutable_create_request()->set_key("a");
+  request.mutable_create_request()->set_start_revision(1);
+  const WatchStreamId stream = hub.open(client.reply());
+  hub.handle_request(stream, {}, request);
+  ASSERT_TRUE(has_free_memory_after_some_turns());
+  reader_env.turn();  // the worker finds that the chunk is large
+  ASSERT_FALSE(has_free_memory_after_some_turns());
+  hub.close(stream);
+  EXPECT_FALSE(has_free_memory_after_some_turns());
+  reader_env.turn();
+  EXPECT_TRUE(has_free_memory_after_some_turns());
+}
+
 // One client is receiving a deletion that fills the memory for large chunks. Another one wants it.
 class FullMemoryTest : public LargeRevisionTest {
  protected:
@@ -388,6 +421,12 @@ TEST_F(FullMemoryTest, ALargeRevisionWaitsUntilTheEarlierOneIsReceived) {
   client.read_all();
   run_hub();
   EXPECT_EQ(last_of(waiter).events_size(), 10);
+}
+
+TEST_F(FullMemoryTest, TheLastUnreadByteKeepsTheMemoryOfItsRevision) {
+  client.read(client.reply().unsent_bytes() - 1);
+  run_hub();
+  EXPECT_EQ(last_of(waiter).events_size(), 0);
 }
 
 TEST_F(FullMemoryTest, AStalledClientDelaysOthersOnlyForAWhile) {

@@ -108,7 +108,7 @@ class Watch {
   Instant last_sent;  // used only by WatchStreams
   // If the next chunk of history is large, WatchCatchUp reserves memory before it reads the chunk.
   bool has_large_chunk = false;
-  std::unique_ptr<Reservation> reservation;
+  std::shared_ptr<Reservation> reservation;
 
  private:
   friend class WatchSet;

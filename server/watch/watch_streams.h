@@ -55,6 +55,9 @@ class WatchStreams {
   [[nodiscard]] std::size_t unsent_bytes(WatchStreamId id) const {
     return streams_.at(id).reply.unsent_bytes();
   }
+  [[nodiscard]] std::size_t retained_bytes(WatchStreamId id) const {
+    return streams_.at(id).reply.retained_bytes();
+  }
   [[nodiscard]] const std::string& user_of(WatchStreamId id) const {
     return streams_.at(id).identity.user;
   }

@@ -68,6 +68,7 @@ void SimulatedExchange::end(rpc::Code code) {
   }
   line_->backlog->drop_waiting();
   held_.clear();
+  line_->unsent.store(0);
   line_->over.store(true);
   line_->receiver = nullptr;
   handler_.reset();
