@@ -156,12 +156,15 @@ void Connection::flush() {
 }
 
 void Connection::record_progress() {
-  const std::size_t unsent = session_->unsent();
-  if (unsent <= context_.options.small_response) {
+  const std::size_t output = session_->output_bytes();
+  const std::uint64_t goal = sent_bytes_ + output / 15;
+  if (output <= context_.options.small_response) {
     stalls_at_ = kNever;
   } else if (stalls_at_ == kNever || sent_bytes_ >= sent_bytes_goal_) {
     stalls_at_ = context_.now() + context_.options.time_to_send;
-    sent_bytes_goal_ = sent_bytes_ + unsent / 10;
+    sent_bytes_goal_ = goal;
+  } else {
+    sent_bytes_goal_ = std::min(sent_bytes_goal_, goal);  // the client may have cancelled a call
   }
 }
 

@@ -63,7 +63,7 @@ class ConnectionTest : public ::testing::Test, private ConnectionOwner {
   static HttpOptions options() {
     HttpOptions options;
     options.max_unsent = 10;
-    options.small_response = 1000;
+    options.small_response = 500'000;
     options.max_waiting_frames = 10;
     options.max_queued_writes = 10;
     return options;
@@ -113,7 +113,8 @@ TEST_F(ConnectionTest, IsStalledOnlyWhileALargeResponseMakesLittleProgress) {
   const Duration time_to_send = world.options().time_to_send;
   world.pass(time_to_send);
   pb::RangeResponse response;
-  response.add_kvs()->set_value(std::string(750'000, 'v'));  // a tenth of its JSON has two pieces
+  response.add_kvs()->set_value(
+      std::string(750'000, 'v'));  // progress needs two pieces of its JSON
   world.seen.held.at(0).send(rpc::encode(response));
   world.seen.held.at(0).finish({});
   flush();
@@ -123,9 +124,23 @@ TEST_F(ConnectionTest, IsStalledOnlyWhileALargeResponseMakesLittleProgress) {
   EXPECT_TRUE(connection.is_stalled());
   read_some();
   EXPECT_FALSE(connection.is_stalled());
+  while (heard.size() < 900'000) {
+    read_some();
+  }
+  world.pass(time_to_send);
+  EXPECT_TRUE(connection.is_stalled()) << "the small rest holds the whole response in memory";
   read_all();
   world.pass(time_to_send);
   EXPECT_FALSE(connection.is_stalled());
+}
+
+TEST_F(ConnectionTest, AClientThatStopsReadingItsLastResponseIsDisconnected) {
+  say("POST /v3/kv/range HTTP/1.0\r\nContent-Length: 14\r\n\r\n{\"key\":\"Ymln\"}");
+  read_some();
+  world.pass(world.options().idle_deadline);
+  EXPECT_FALSE(connection.is_closed());
+  world.pass(world.options().idle_deadline);
+  EXPECT_TRUE(connection.is_closed());
 }
 
 TEST_F(ConnectionTest, TheSocketIsNotReadWhileEarlierInputWaitsAndMemoryIsScarce) {

@@ -155,8 +155,7 @@ Http1Session::Http1Session(SessionContext& context, SessionOwner& owner)
       owner_(owner),
       parser_(context.options.max_header_bytes),
       alarm_([this](Instant) {
-        const bool keeps_reading = !current_ && parser_.is_between() && owner_.client_is_reading();
-        if (keeps_reading) {
+        if (is_idle() && owner_.client_is_reading()) {
           wait_for_client();
         } else {
           owner_.on_timeout();
@@ -188,11 +187,10 @@ void Http1Session::advance() {
   advancing_ = false;
   if (has_ended_) {
     pending_.clear();
-    alarm_.cancel();
   } else {
     owner_.want(pending_.size() <= kMaxPending);
-    wait_for_client();
   }
+  wait_for_client();
   owner_.has_output();
 }
 
@@ -269,17 +267,15 @@ void Http1Session::refuse() {
 void Http1Session::wait_for_client() {
   const HttpOptions& options = context_.options;
   const Instant now = context_.now();
-  if (current_ && current_->received_all) {
+  if (is_idle()) {
+    context_.wheel.set(alarm_, now + options.idle_deadline);
+  } else if (current_ && current_->received_all) {
     alarm_.cancel();
   } else if (current_) {
     context_.wheel.set(alarm_, now + options.body_deadline);
-  } else if (!parser_.is_between()) {
+  } else if (!head_begun_) {
     // The deadline starts with the first byte of the request, and later bytes do not extend it.
-    if (!head_begun_) {
-      context_.wheel.set(alarm_, now + options.header_deadline);
-    }
-  } else {
-    context_.wheel.set(alarm_, now + options.idle_deadline);
+    context_.wheel.set(alarm_, now + options.header_deadline);
   }
   head_begun_ = !current_ && !parser_.is_between();
 }
@@ -309,7 +305,7 @@ std::string_view Http1Session::produce() {
 std::size_t Http1Session::memory() const {
   const std::size_t body = current_ && current_->receiver ? current_->receiver->buffered() : 0;
   return pending_.size() + body +
-         std::min(out_.size() + sending_.size(), context_.options.max_connection_memory / 2);
+         std::min(output_bytes(), context_.options.max_connection_memory / 2);
 }
 
 void Http1Session::drain() {

@@ -27,9 +27,7 @@ class Http1Session final : public Session {
   void receive(std::string_view bytes) override;
   std::string_view produce() override;
   [[nodiscard]] std::size_t memory() const override;
-  [[nodiscard]] std::size_t unsent() const override {
-    return out_.size() + sending_.size() - sent_;
-  }
+  [[nodiscard]] std::size_t output_bytes() const override { return out_.size() + sending_.size(); }
   [[nodiscard]] bool is_over() const override { return has_ended_ && unsent() == 0; }
   [[nodiscard]] bool has_read_everything() const override { return read_everything_; }
   void drain() override;
@@ -74,6 +72,9 @@ class Http1Session final : public Session {
     bool chunked_ = false;
   };
 
+  [[nodiscard]] std::size_t unsent() const { return output_bytes() - sent_; }
+  // Returns whether no request is in progress. The client may still be reading the last response.
+  [[nodiscard]] bool is_idle() const { return has_ended_ || (!current_ && parser_.is_between()); }
   void advance();
   // Processes the next part of `bytes`. Returns false if nothing more can be done now.
   bool process_next(std::string_view& bytes);

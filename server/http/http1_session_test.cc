@@ -368,7 +368,7 @@ TEST(Http1Session, ALargeResponseCountsUntilItsLastPieceIsSent) {
   EXPECT_GT(reply.unsent_bytes(), 300'000U);
   reply.finish({});
   world.deliver();
-  const std::size_t size = client.session().unsent();
+  const std::size_t size = client.session().output_bytes();
   for (std::size_t sent = 0; sent < size / 2;) {
     sent += client.session().produce().size();
     ASSERT_EQ(reply.unsent_bytes(), size - sent);

@@ -66,6 +66,32 @@ TEST(Http2Session, AResponseCountsAsMemoryUntilItsLastByteIsSentOrItsCallIsCance
   EXPECT_EQ(client.server().session().memory(), 0U);
 }
 
+// The call lives on, because its client does not read the error.
+TEST(Http2Session, AJsonCallThatEndsDuringAConversionDropsItsMessages) {
+  World world;
+  std::vector<std::function<void()>> background;
+  world.use_background(background);
+  Http2Client client{world, SIZE_MAX, /*window=*/0};
+  client.request({{":method", "POST"},
+                  {":scheme", "http"},
+                  {":path", "/v3/watch"},
+                  {":authority", "a"},
+                  {"grpc-timeout", "1S"}},
+                 R"({"create_request":{"key":"cGFjZWQ="}})", true);
+  client.exchange();
+  const rpc::Reply reply = world.seen.streams.at(0);
+  pb::WatchResponse response;
+  response.set_cancel_reason(std::string(100'000, 'x'));
+  reply.send(rpc::encode(response));
+  reply.send(rpc::encode(response));
+  client.exchange();
+  world.pass(std::chrono::seconds{1});
+  ASSERT_TRUE(reply.over());
+  background.at(0)();
+  client.exchange();
+  EXPECT_LT(reply.unsent_bytes(), 1000U);
+}
+
 TEST(Http2Session, AHeadThatIsTooLargeIsRefused) {
   HttpOptions options;
   options.max_header_bytes = 1000;

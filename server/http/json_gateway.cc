@@ -139,11 +139,12 @@ class GatewayCall::ConversionQueue final : private rpc::ReplyReceiver {
   }
 
   // Passes the parts to the call up to the next long message, and begins to convert this message.
+  // A call that is over drops all parts.
   void pass_parts() {
-    while (!parts_.empty() && message_size(parts_.front()) < kLong) {
+    while (!parts_.empty() && (call_.is_over() || message_size(parts_.front()) < kLong)) {
       call_.ServerCall::on_reply(pop());
     }
-    if (parts_.empty() || call_.is_over()) {
+    if (parts_.empty()) {
       return;
     }
     call_.call_context_.run_in_background([reply = call_.reply().with_channel(results_),
@@ -158,6 +159,7 @@ class GatewayCall::ConversionQueue final : private rpc::ReplyReceiver {
   void on_reply(rpc::ReplyPart text) override {
     call_.converted_ = std::get<Bytes>(std::move(text));
     call_.ServerCall::on_reply(pop());
+    call_.converted_.reset();
     pass_parts();
   }
 
@@ -294,7 +296,6 @@ void GatewayCall::on_reply(rpc::ReplyPart part) {
 
 void GatewayCall::put_message(const Bytes& message) {
   const Bytes json = converted_ ? *converted_ : json_of(message, *route_.response);
-  converted_.reset();
   if (!method_.server_streams) {
     result_ = json;
     return;
@@ -307,13 +308,14 @@ void GatewayCall::put_message(const Bytes& message) {
 
 void GatewayCall::put_end(const rpc::Status& status) {
   const int web_status = web_status_of(status.code);
+  Bytes result = std::move(result_);  // the call lives on until its client has read an error
   if (responded_) {
     if (!status.ok()) {
       exchange_.write(Bytes::copy_of(stream_error_json(web_status, status)));
     }
     exchange_.finish({});
   } else if (status.ok()) {
-    answer(200, std::move(result_));
+    answer(200, std::move(result));
   } else if (method_.server_streams && !is_refused_) {
     answer(web_status, Bytes::copy_of(stream_error_json(web_status, status)));
   } else {

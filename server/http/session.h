@@ -71,8 +71,8 @@ class Session {
   [[nodiscard]] virtual bool reads_while_full() const { return false; }
   // Returns the approximate memory of the running requests and the unsent responses.
   [[nodiscard]] virtual std::size_t memory() const = 0;
-  // Returns the approximate size of the responses that produce() has not returned yet.
-  [[nodiscard]] virtual std::size_t unsent() const = 0;
+  // Returns the approximate size of the responses that are not completely sent.
+  [[nodiscard]] virtual std::size_t output_bytes() const = 0;
   // Returns whether the session has ended. The connection closes when all output is sent.
   [[nodiscard]] virtual bool is_over() const = 0;
   // Returns whether the session has read everything that the client sent. If not, closing the
