@@ -118,7 +118,7 @@ void draw_limits(Random& random, server::ServiceSettings& limits) {
 
 void draw_flags(Random& random, server::ServeOptions& flags) {
   // A budget from 4 KiB to 8 GiB. The small ones shrink the log's cache, and are too small for the
-  // index. The simulated clients expect that no watch is refused.
+  // index. The simulated clients expect that they can create their watches.
   server::apply_memory_budget(std::uint64_t{1} << random.between(12, 33), flags);
   flags.watches.max_watches = server::WatchLimits{}.max_watches;
   flags.extensive_metrics = random.one_in(4);

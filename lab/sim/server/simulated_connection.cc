@@ -149,6 +149,16 @@ std::shared_ptr<Exchange> SimulatedConnection::call(std::string_view path, const
     }
     finished(status);
   };
+  if (path.ends_with("/Watch")) {  // a watch is refused by a message that ends with the reason
+    callbacks.message = [on_overload = on_overload_, path = std::string{path},
+                         reason = server::status_of(server::fault::kTooManyRequests).message,
+                         receive = std::move(callbacks.message)](std::string_view message) {
+      if (message.ends_with(reason)) {
+        on_overload(path);
+      }
+      receive(message);
+    };
+  }
   auto exchange = std::make_shared<SimulatedExchange>(world_, token, std::move(callbacks));
   open_.push_back(exchange);
   exchange->begin(*method);
