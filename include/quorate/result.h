@@ -76,7 +76,9 @@ class [[nodiscard]] Result {
   }
 
   // Returns the value, or `fallback` if there is an Error.
-  [[nodiscard]] Value value_or(Value fallback) const& { return has_value() ? value() : fallback; }
+  [[nodiscard]] Value value_or(const Value& fallback) const& {
+    return has_value() ? value() : fallback;
+  }
   [[nodiscard]] Value value_or(Value fallback) && {
     return std::move(has_value() ? value() : fallback);
   }

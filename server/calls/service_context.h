@@ -196,7 +196,7 @@ void respond_to_user(ServiceContext& context, const std::shared_ptr<const Client
   respond_from_store(context, Freshness::kLinearizable, identity, answer,
                      [fill = std::move(fill)](Response& response, const kv::Store& store,
                                               const ClientIdentity& now) {
-                       const rpc::Status known = status_of(store.auth().check_user(now.caller()));
+                       rpc::Status known = status_of(store.auth().check_user(now.caller()));
                        if (!known.ok()) {
                          return known;
                        }

@@ -4,6 +4,7 @@
 
 namespace quorate::server {
 
+// NOLINTNEXTLINE(performance-unnecessary-value-param): the check misses the move in try_emplace()
 Watch& WatchSet::add(WatchSpec spec, std::int64_t start_revision) {
   QUORATE_ASSERT(start_revision >= 0 && !spec.key.empty());
   key_bytes_ += spec.key_bytes();
