@@ -52,7 +52,7 @@ class QUORATE_API ClientBase {
                        Callback<Outcome> done) const;
 
  private:
-  class Connector;
+  class Connector;  // NOLINT(cppcoreguidelines-virtual-class-destructor): it is final
   std::shared_ptr<Connector> connector_;
   GroupId group_;
 };

@@ -261,7 +261,7 @@ Future<Result<GroupStatus>> Group::status() const {
       answer(done_at({}));
     });
   };
-  return Future<Result<GroupStatus>>::of([&](auto done) {
+  return Future<Result<GroupStatus>>::of([&](const auto& done) {
     request(*node_, start).then([result, done](const Outcome&) { done(std::move(*result)); });
   });
 }

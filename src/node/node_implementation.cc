@@ -375,7 +375,7 @@ void NodeImplementation::create(GroupId group, const std::vector<Member>& member
 // Makes a linearizable read, so that the state contains all acknowledged commands. Then takes a
 // snapshot, and copies it.
 void NodeImplementation::backup(GroupId group, const std::string& folder, Done done) {
-  request(EventPublisher::RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
+  const auto start = [&](Runtime& runtime, const Done& answer) {
     const auto on_snapshot = [this, group, folder, answer](const Outcome& taken) {
       const auto copy = [=, this](Runtime& open, const Done& saved) {
         const auto copied = open.copy_snapshot(group, taken.position.index, folder, is_closing_);
@@ -396,7 +396,8 @@ void NodeImplementation::backup(GroupId group, const std::string& folder, Done d
       }
     };
     runtime.read(group, ReadKind::kLinearizable, RequestRoute::kThroughLeader, on_read);
-  });
+  };
+  request(EventPublisher::RequestKind::kOther, std::move(done), start);
 }
 
 // Lets the copier call `copy`. If the node closes before that, refuses the request instead.
