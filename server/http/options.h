@@ -82,9 +82,9 @@ struct HttpOptions {
   std::size_t max_client_bytes = std::size_t{64} << 20U;
   // The services reserve memory for larger responses, and the port limits the smaller ones.
   std::size_t small_response = std::size_t{4} << 20U;
-  // A connection with more output than a small response is stalled if it does not send a fifteenth
-  // of it in this time. ResponseMemory demands the same rate over a longer time, so the port knows
-  // a stalled client before further responses are sent beside its own.
+  // A connection is stalled if it sends less than a fifteenth of a large output in this time. The
+  // services wait 30 s for a tenth, which is the same rate. The port's time is shorter, so that it
+  // can already close a stalled connection when the services send the next large response.
   Duration time_to_send = std::chrono::seconds{20};
   // If this many HTTP/2 frames without a body are unsent, the server stops reading from the
   // connection.
