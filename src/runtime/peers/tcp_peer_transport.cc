@@ -31,7 +31,7 @@ net::Hello hello_of(const TcpPeerTransport::TcpTransportSettings& settings) {
 
 // Returns the address that the sender of the hello has reported, if it is usable.
 std::optional<env::Address> reported_address(const net::Hello& hello) {
-  if (const env::Address socket{hello.address}; socket.is_path()) {
+  if (env::Address socket{hello.address}; socket.is_path()) {
     return socket;
   }
   if (const auto parsed = env::Address::parse(hello.address); parsed && parsed->port != 0) {
