@@ -23,6 +23,17 @@ void BatchChanges::remove(std::string key) {
   batch_.remove(std::move(key));
 }
 
+void BatchChanges::clear() {
+  constexpr std::size_t kMaxReusedChanges = 16'384;
+  const bool was_large = records_.size() > kMaxReusedChanges;
+  records_.clear();
+  batch_.clear();
+  if (was_large) {
+    records_.shrink_to_fit();
+    batch_ = EngineBatch{};
+  }
+}
+
 void BatchChanges::add_to_digest(std::string_view bytes) {
   digest_ = XXH3_64bits_withSeed(bytes.data(), bytes.size(), digest_);
 }

@@ -41,10 +41,8 @@ class BatchChanges {
   }
   [[nodiscard]] std::size_t changes() const { return records_.size(); }
   [[nodiscard]] EngineBatch& batch() { return batch_; }
-  void clear() {
-    records_.clear();
-    batch_.clear();
-  }
+  // Removes all changes. Keeps the memory for the next batch, unless this one was unusually large.
+  void clear();
 
  private:
   void add_to_digest(std::string_view bytes);
