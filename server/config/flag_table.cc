@@ -195,7 +195,8 @@ Result<void> memory_size(ServeOptions& options, const std::string& value) {
       return {};
     }
   }
-  return invalid(fmt::format("'{}' is not a size such as 512MiB or 4GiB", value));
+  return invalid(
+      fmt::format("'{}' is not a whole number of MiB or GiB, such as 512MiB or 4GiB", value));
 }
 
 using reader::nested;
