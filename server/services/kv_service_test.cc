@@ -615,5 +615,85 @@ TEST_F(LargeResponses, ToTheWritesOfASlowClientDoNotPileUp) {
   EXPECT_TRUE(is_answered_at_once(false));
 }
 
+// The keys are "a" to "h", and the budget suffices for deleting four of them.
+class LargeDeletionTest : public KvServiceTest {
+ protected:
+  LargeDeletionTest() {
+    context.settings.deletion_memory = 3000;
+    for (char key = 'a'; key <= 'h'; ++key) {
+      put({key}, "v");
+    }
+  }
+
+  static pb::DeleteRangeRequest deletion(const std::string& key, const std::string& end) {
+    pb::DeleteRangeRequest request;
+    request.set_key(key);
+    request.set_range_end(end);
+    return request;
+  }
+  rpc::Status send(const pb::DeleteRangeRequest& request, const std::string& token = {}) {
+    return call<pb::DeleteRangeResponse>("/etcdserverpb.KV/DeleteRange", request, token).status;
+  }
+  rpc::Status send(const pb::TxnRequest& request) {
+    return call<pb::TxnResponse>("/etcdserverpb.KV/Txn", request).status;
+  }
+  std::uint64_t live_keys() { return backend.store().keys().live_keys(); }
+
+  const rpc::Status refusal{rpc::Code::kInvalidArgument,
+                            "the deletion needs too much memory, so nothing was deleted; delete "
+                            "ranges of at most 4 keys, or give all members more memory"};
+};
+
+TEST_F(LargeDeletionTest, IsRefusedButItsPartsAreAccepted) {
+  const pb::DeleteRangeRequest all = deletion({'\0'}, {'\0'});
+  EXPECT_EQ(send(all), refusal);
+  EXPECT_EQ(send(deletion("a", "f")), refusal);
+  EXPECT_EQ(live_keys(), 8U);
+  EXPECT_TRUE(send(deletion("a", "e")).ok());
+  EXPECT_TRUE(send(all).ok()) << "the deleted keys do not count";
+  EXPECT_EQ(live_keys(), 0U);
+}
+
+TEST_F(LargeDeletionTest, AllRangesOfATransactionCountTogether) {
+  pb::TxnRequest txn;
+  *txn.add_success()->mutable_request_delete_range() = deletion("f", "z");
+  *txn.add_success()->mutable_request_txn()->add_failure()->mutable_request_delete_range() =
+      deletion("a", "c");
+  EXPECT_EQ(send(txn), refusal);
+  EXPECT_EQ(live_keys(), 8U);
+}
+
+TEST_F(LargeDeletionTest, AKeyInSeveralRangesCountsOnce) {
+  pb::TxnRequest txn;
+  for (const auto& each : {deletion("c", "e"), deletion("a", "d"), deletion("b", "c")}) {
+    *txn.add_success()->mutable_request_delete_range() = each;
+  }
+  EXPECT_TRUE(send(txn).ok());
+  EXPECT_EQ(live_keys(), 4U);
+}
+
+TEST_F(LargeDeletionTest, OnlyAClientWithPermissionLearnsOfTheSize) {
+  propose(kv::UserAddRequest{"guest", "", true});
+  enable_auth();
+  let_in("guest", "g");
+  let_in(std::string{kv::kRoot}, "r");
+  EXPECT_EQ(send(deletion("a", "z"), "g"), status_of(kv::StoreRefusal::kPermissionDenied));
+  backend.before_looking([this] { change_rules(); });
+  EXPECT_EQ(send(deletion("a", "z"), "r"), refusal);
+  backend.before_looking([this] { change_rules(); });
+  EXPECT_TRUE(send(deletion("a", "c"), "r").ok());
+}
+
+TEST_F(LargeDeletionTest, ASmallStoreIsNotReadBeforeTheProposal) {
+  context.max_deletion_memory = context.settings.deletion_memory;
+  backend.before_looking([] { ADD_FAILURE(); });
+  EXPECT_TRUE(send(deletion("a", "c")).ok());
+}
+
+TEST_F(LargeDeletionTest, NothingIsDeletedIfTheClientLeavesBeforeTheCheck) {
+  EXPECT_FALSE(is_answered_though_gone("/etcdserverpb.KV/DeleteRange", deletion("a", "c")));
+  EXPECT_EQ(live_keys(), 8U);
+}
+
 }  // namespace
 }  // namespace quorate::server

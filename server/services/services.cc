@@ -6,6 +6,7 @@
 #include "server/monitoring/health_pages.h"
 #include "server/monitoring/metrics_page.h"
 #include "server/monitoring/peer_pages.h"
+#include "server/store/deletion_memory.h"
 
 namespace quorate::server {
 namespace {
@@ -22,7 +23,8 @@ std::function<std::int64_t()> date_source(env::Env& env) {
 
 Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
                    const ServiceSettings& settings, const MemberParts& parts)
-    : loop_(loop),
+    : env_(env),
+      loop_(loop),
       tokens_([&env] { return env.now(); }, std::chrono::seconds{settings.auth_token_ttl_seconds},
               {parts.signed_tokens, date_source(env)}),
       audit_log_(tokens_, {settings.audit_keys, parts.write_audit}),
@@ -146,6 +148,7 @@ void Services::applied(kv::AppliedBatch& applied) {
   if (store_ != nullptr) {
     on_store_change_(*store_);
     renewals_.applied(applied, store_->auth());
+    context_.max_deletion_memory = kv::max_deletion_memory(store_->keys().index());
   }
   const bool replaced = applied.replaced;
   const bool is_awaited = queues_.wants_events();
@@ -167,7 +170,13 @@ void Services::applied(kv::AppliedBatch& applied) {
       queues_.applied(notice);
     });
   }
+  const bool has_large_deletion =
+      kv::deletion_memory(applied.events) > context_.settings.deletion_memory / 4;
   hub_.applied(applied);
+  if (has_large_deletion) {  // the allocator would keep its memory, and take more for the next one
+    applied.events = std::vector<kv::ChangeEvent>{};
+    env_.release_memory();
+  }
   if (replaced) {
     opened(*store_);
   }

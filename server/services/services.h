@@ -132,6 +132,7 @@ class Services final : public kv::ApplyListener {
   void opened(kv::Store& store) override;
   void applied(kv::AppliedBatch& applied) override;
 
+  env::Env& env_;
   env::Executor& loop_;
   Tokens tokens_;
   AuditLog audit_log_;

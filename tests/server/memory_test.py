@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import itertools
 import json
+import re
 import socket
 import struct
 from concurrent.futures import ThreadPoolExecutor
@@ -126,6 +127,28 @@ def test_the_watches_of_a_large_deletion_stay_within_the_budget(cluster):
     assert member.memory() < 256 * MIB
 
 
+@pytest.mark.parametrize("key_size, key_count, is_watched", [(50, 400_000, False), (2000, 15_000, True)])
+def test_only_deletions_that_fit_into_the_budget_are_accepted(cluster, key_size, key_count, is_watched):
+    member = cluster.start_single("--memory-budget=256MiB")
+    txn = METHODS["KV.Txn"]
+    with grpc.insecure_channel(f"{member.host}:{member.client_port}") as channel:
+        for first in range(0, key_count, 125):
+            puts = [{"request_put": {"key": key(first + each).ljust(key_size)}} for each in range(125)]
+            txn.call(channel, [txn.request(success=puts)], 1, (), TIMEOUT)
+
+    status, refusal = member.try_call("kv/deleterange", key=encoded("k"), range_end=encoded("l"))
+    assert status == 400
+    limit = int(re.search(r"at most (\d+) keys", refusal["message"])[1])
+    if is_watched:
+        watch = Call(member, "Watch.Watch", create_request={"key": b"k", "range_end": b"l", "prev_kv": True}).responses()
+        assert next(watch).created
+    for first in range(0, key_count, limit):
+        member.call("kv/deleterange", key=encoded("k"), range_end=encoded(key(first + limit).decode()))
+        assert not is_watched or len(next(watch).events) == min(limit, key_count - first)
+    print(f"peak of the resident memory: {member.memory() // MIB} MiB")
+    assert member.memory() < 256 * MIB
+
+
 def test_a_large_list_and_a_large_revision_do_not_displace_each_other(cluster):
     member = cluster.start_single("--memory-budget=256MiB")
     size = 100
@@ -236,7 +259,13 @@ def test_members_with_different_budgets_apply_all_commands_alike(cluster):
     status, refusal = small.try_call("kv/range", **some_keys)
     assert status == 429 and "raise --memory-budget" in refusal["message"]
 
-    status, refusal = small.try_call("kv/deleterange", **some_keys, prev_kv=True)
+    status, refusal = small.try_call("kv/deleterange", **some_keys)
+    assert status == 400 and "nothing was deleted" in refusal["message"]
+    medium.call("kv/deleterange", **some_keys)
+
+    for number in range(10):
+        large.put(f"v{number}", "v" * 1_000_000)
+    status, refusal = small.try_call("kv/deleterange", key=encoded("v"), range_end=encoded("w"), prev_kv=True)
     assert status == 429 and "they were executed" in refusal["message"]
     for member in cluster.members:
         assert member.call("kv/range", key=encoded("0"), range_end=encoded("z"), count_only=True)["count"] == "41"

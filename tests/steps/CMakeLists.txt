@@ -188,7 +188,7 @@ set(fleet ${night_pytest} -s tests/server/bench_fleet_test.py)
 build_step(tsan_build tsan quorate)
 step(night alone tsan_server ${with_night_packages} unshare --map-root-user --mount ${fleet} -k data_race)
 step(night busy tsan_memory env TSAN_OPTIONS=halt_on_error=1
-  ${pytest} tests/server/memory_test.py --quorate=build/tsan/quorate -k take_turns)
+  ${pytest} tests/server/memory_test.py --quorate=build/tsan/quorate -k "take_turns or different_budgets")
 set_property(TEST tsan_server tsan_memory APPEND PROPERTY FIXTURES_REQUIRED tsan_build)
 step(night busy coverage scripts/dev/coverage)
 step(night busy coverage_server scripts/dev/coverage server)
