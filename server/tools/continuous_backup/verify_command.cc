@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "server/tools/continuous_backup/backup_commands.h"
 #include "server/tools/continuous_backup/connection.h"
