@@ -64,7 +64,7 @@ void OperatorClient::act() {
 template <class Response>
 void OperatorClient::ask(MemberConnection& connection, const std::string& path,
                          const google::protobuf::MessageLite& request,
-                         std::function<bool(const Response&)> is_right) {
+                         const std::function<bool(const Response&)>& is_right) {
   std::size_t& count = counts_["answers to " + path.substr(path.rfind('/') + 1)];
   environment_.ask(connection, path, request,
                    [=, this, &count](Fate fate, const rpc::Status&, const std::string& answer) {

@@ -29,7 +29,7 @@ class OperatorClient {
   template <class Response>
   void ask(MemberConnection& connection, const std::string& path,
            const google::protobuf::MessageLite& request,
-           std::function<bool(const Response&)> is_right);
+           const std::function<bool(const Response&)>& is_right);
 
   void take_backup(SimulatedServer& member);
   void compare_hashes(const server::ContentSummary& backup);

@@ -30,7 +30,7 @@ class Worker {
   void work() {
     std::vector<Task> tasks;
     tasks_.take(tasks);
-    for (Task& task : tasks) {
+    for (const Task& task : tasks) {
       task(*actor_);
     }
     always(*actor_);
