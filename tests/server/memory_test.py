@@ -143,8 +143,10 @@ def test_only_deletions_that_fit_into_the_budget_are_accepted(cluster, key_size,
         watch = Call(member, "Watch.Watch", create_request={"key": b"k", "range_end": b"l", "prev_kv": True}).responses()
         assert next(watch).created
     for first in range(0, key_count, limit):
-        member.call("kv/deleterange", key=encoded("k"), range_end=encoded(key(first + limit).decode()))
-        assert not is_watched or len(next(watch).events) == min(limit, key_count - first)
+        response = member.call("kv/deleterange", key=encoded("k"), range_end=encoded(key(first + limit).decode()))
+        expected = min(limit, key_count - first)
+        assert int(response["deleted"]) == expected
+        assert not is_watched or len(next(watch).events) == expected
     print(f"peak of the resident memory: {member.memory() // MIB} MiB")
     assert member.memory() < 256 * MIB
 
