@@ -41,8 +41,8 @@ struct ServiceContext {
   std::function<void()> on_anonymous_refusal = [] {};
   std::function<DroppedLines()> dropped_log_lines = [] { return DroppedLines{}; };
   ResponseMemory response_memory{settings.long_reads};
-  // The most memory that a deletion could need in this member's store. The applier updates it.
-  std::atomic<std::uint64_t> max_deletion_memory{UINT64_MAX};
+  // An upper bound for the memory that the deletion of all keys needs. The applier updates it.
+  std::atomic<std::uint64_t> memory_to_delete_all{UINT64_MAX};
 
   void fill(pb::ResponseHeader& header, std::int64_t revision) const {
     header.set_cluster_id(backend.cluster().value());

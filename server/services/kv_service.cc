@@ -62,7 +62,7 @@ rpc::Status check_deletions(const ServiceSettings& settings, const kv::Store& st
     return status_of(refusal);  // the client must not learn how many keys the ranges have
   }
   const auto limit = kv::exceeded_key_limit(store.keys().index(), kv::deleted_ranges(request),
-                                            settings.deletion_memory);
+                                            settings.deletion_memory_limit);
   if (!limit) {
     return {};
   }
@@ -80,7 +80,7 @@ void propose_if_it_fits(ServiceContext& context, LongReads& long_reads,
                         const Message& message, const kv::Request& request,
                         const rpc::Reply& reply) {
   const bool all_keys_fit = context.backend.has_caught_up() &&
-                            context.max_deletion_memory <= context.settings.deletion_memory;
+                            context.memory_to_delete_all <= context.settings.deletion_memory_limit;
   if (all_keys_fit || kv::deleted_ranges(request).empty()) {
     propose_write(context, long_reads, identity, request, reply);
     return;

@@ -619,7 +619,7 @@ TEST_F(LargeResponses, ToTheWritesOfASlowClientDoNotPileUp) {
 class LargeDeletionTest : public KvServiceTest {
  protected:
   LargeDeletionTest() {
-    context.settings.deletion_memory = 3000;
+    context.settings.deletion_memory_limit = 3000;
     for (char key = 'a'; key <= 'h'; ++key) {
       put({key}, "v");
     }
@@ -685,7 +685,7 @@ TEST_F(LargeDeletionTest, OnlyAClientWithPermissionLearnsOfTheSize) {
 }
 
 TEST_F(LargeDeletionTest, ASmallStoreIsNotReadBeforeTheProposal) {
-  context.max_deletion_memory = context.settings.deletion_memory;
+  context.memory_to_delete_all = context.settings.deletion_memory_limit;
   backend.before_looking([] { ADD_FAILURE(); });
   EXPECT_TRUE(send(deletion("a", "c")).ok());
 }

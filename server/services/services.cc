@@ -148,7 +148,7 @@ void Services::applied(kv::AppliedBatch& applied) {
   if (store_ != nullptr) {
     on_store_change_(*store_);
     renewals_.applied(applied, store_->auth());
-    context_.max_deletion_memory = kv::max_deletion_memory(store_->keys().index());
+    context_.memory_to_delete_all = kv::memory_to_delete_all(store_->keys().index());
   }
   const bool replaced = applied.replaced;
   const bool is_awaited = queues_.wants_events();
@@ -171,7 +171,7 @@ void Services::applied(kv::AppliedBatch& applied) {
     });
   }
   const bool has_large_deletion =
-      kv::deletion_memory(applied.events) > context_.settings.deletion_memory / 4;
+      kv::memory_of_deletions(applied.events) > context_.settings.deletion_memory_limit / 4;
   hub_.applied(applied);
   if (has_large_deletion) {  // the allocator would keep its memory, and take more for the next one
     applied.events = std::vector<kv::ChangeEvent>{};

@@ -42,11 +42,11 @@ std::vector<KeyRange> deleted_ranges(const Request& request) {
   return ranges;
 }
 
-std::uint64_t max_deletion_memory(const KeyIndex& index) {
+std::uint64_t memory_to_delete_all(const KeyIndex& index) {
   return index.size() * kBytesPerDeletedKey + index.memory() * kCopiesOfDeletedKey;
 }
 
-std::uint64_t deletion_memory(std::span<const ChangeEvent> events) {
+std::uint64_t memory_of_deletions(std::span<const ChangeEvent> events) {
   std::uint64_t bytes = 0;
   for (const ChangeEvent& event : events) {
     bytes += event.kind == EventKind::kDelete ? memory_to_delete(event.kv.key.text()) : 0;

@@ -20,9 +20,9 @@ namespace quorate::kv {
 std::vector<KeyRange> deleted_ranges(const Request& request);
 
 // Returns an upper bound for the memory that the deletion of all keys needs, in constant time.
-std::uint64_t max_deletion_memory(const KeyIndex& index);
+std::uint64_t memory_to_delete_all(const KeyIndex& index);
 // Returns the memory that the deletions among these events have needed.
-std::uint64_t deletion_memory(std::span<const ChangeEvent> events);
+std::uint64_t memory_of_deletions(std::span<const ChangeEvent> events);
 
 // Returns nullopt if the deletion of the ranges needs at most `max_bytes`. Otherwise, returns how
 // many of their keys would fit. The ranges may overlap.
