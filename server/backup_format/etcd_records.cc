@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <google/protobuf/io/coded_stream.h>
 
+#include "base/assert.h"
 #include "server/proto/auth_model.pb.h"
 #include "server/proto/storage.pb.h"
 
@@ -176,7 +177,8 @@ EtcdRecord EtcdRecordCodec::encode(const kv::KeyChange& change) {
         1 + google::protobuf::io::CodedOutputStream::VarintSize64(change.value_size);
     return {key_, {}, message_.ByteSizeLong() + tag_and_length + change.value_size, change};
   }
-  message_.SerializeToString(&value_);
+  const bool serialized = message_.SerializeToString(&value_);
+  QUORATE_ASSERT(serialized);  // only a message of 2 GiB fails
   return {key_, value_, value_.size(), change};
 }
 

@@ -1,5 +1,7 @@
 #include "server/grpc/request_type.h"
 
+#include <vector>
+
 #include <google/protobuf/descriptor.pb.h>
 #include <gtest/gtest.h>
 
@@ -14,7 +16,8 @@ TEST(FieldLimit, NestedFieldsAndElementsOfListsCount) {
   message.add_location()->set_leading_comments(std::string(1000, '\x08'));
   EXPECT_TRUE(has_at_most_fields(message.SerializeAsString(), *Example::descriptor(), 2));
   EXPECT_FALSE(has_at_most_fields(message.SerializeAsString(), *Example::descriptor(), 1));
-  message.add_location()->mutable_path()->Resize(100, 1);
+  const std::vector<int> path(100, 1);
+  message.add_location()->mutable_path()->Add(path.begin(), path.end());
   EXPECT_FALSE(has_at_most_fields(message.SerializeAsString(), *Example::descriptor(), 100));
 }
 

@@ -97,9 +97,8 @@ class KeyHashTable {
  public:
   // Returns null if the key is not in the table.
   [[nodiscard]] IndexedKey* find(std::string_view name) const {
-    const std::size_t hash = Hash{}(name);
-    const KeyTable& part = parts_[part_of(hash)];
-    const auto at = part.find(name, hash);
+    const KeyTable& part = parts_[part_of(Hash{}(name))];
+    const auto at = part.find(name);
     return at != part.end() ? *at : nullptr;
   }
   // Adds a key, which must stay at its address until it is removed.

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/assert.h"
 #include "env/posix/system.h"
 
 namespace quorate::bench {
@@ -200,7 +201,8 @@ void FleetLoad::send(Write& write) {
     return;
   }
   set_update(*target.resource, write.object, request_);
-  request_.SerializeToString(&request_bytes_);
+  const bool serialized = request_.SerializeToString(&request_bytes_);
+  QUORATE_ASSERT(serialized);
   connection->begin(kTxnPath, request_bytes_, false, write);
 }
 

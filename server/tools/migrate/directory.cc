@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 #include <google/protobuf/text_format.h>
 
+#include "base/assert.h"
 #include "base/text.h"
 #include "server/config/server_config.h"
 
@@ -199,7 +200,8 @@ Result<Directory> Directory::open(env::Files& files, const std::string& data_dir
 Result<void> Directory::enter(Journal::Phase phase) {
   journal_.set_phase(phase);
   std::string text;
-  google::protobuf::TextFormat::PrintToString(journal_, &text);
+  const bool printed = google::protobuf::TextFormat::PrintToString(journal_, &text);
+  QUORATE_ASSERT(printed);
   return env::replace(*files_, env::join(data_dir_, kJournalFile), text);
 }
 
