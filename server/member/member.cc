@@ -1,5 +1,6 @@
 #include "server/member/member.h"
 
+#include "base/text.h"
 #include "server/member/call_trace.h"
 #include "server/member/publishing.h"
 #include "server/member/repair_history.h"
@@ -267,6 +268,12 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
     } else {
       log_.info("memory is no longer low", {{"index-bytes", index_bytes}});
     }
+  };
+  parts.on_large_lease = [this](std::int64_t id, std::uint64_t keys) {
+    log_.warn(
+        "a lease has so many keys that its end may exhaust the memory; spread them over several "
+        "leases, or give all members more memory",
+        {{"lease", hex_of_number(static_cast<std::uint64_t>(id))}, {"keys", keys}});
   };
   parts.dropped_log_lines = [this] { return log_.dropped(); };
   parts.on_store_change = [this](const kv::Store& store) {

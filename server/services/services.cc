@@ -54,7 +54,8 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
       calls_(loop, context_, kTimeoutsWithoutLeader * settings.election_timeout),
       console_(loop, context_, worker_, parts.console),
       apply_times_(env, backend.stats()),
-      on_store_change_(parts.on_store_change) {
+      on_store_change_(parts.on_store_change),
+      on_large_lease_(parts.on_large_lease) {
   if (settings.auto_compaction != Retention{}) {
     compactor_ = std::make_unique<AutoCompactor>(loop, backend, settings.auto_compaction);
   }
@@ -101,6 +102,9 @@ env::StreamLayer Services::add_peer_pages(env::StreamLayer layer) {
 void Services::opened(kv::Store& store) {
   store_ = &store;
   on_store_change_(store);
+  for (const std::int64_t id : store.leases().all()) {
+    check_lease_size(id);
+  }
   hub_.begin(store);
   renewals_.begin(store);
   loop_.post([this, leases = Lessor::all_of(store.leases()), enabled = store.auth().enabled(),
@@ -149,6 +153,11 @@ void Services::applied(kv::AppliedBatch& applied) {
     on_store_change_(*store_);
     renewals_.applied(applied, store_->auth());
     context_.memory_to_delete_all = kv::memory_to_delete_all(store_->keys().index());
+    for (const kv::ChangeEvent& event : applied.events) {
+      if (event.kv.lease != 0) {
+        check_lease_size(event.kv.lease);
+      }
+    }
   }
   const bool replaced = applied.replaced;
   const bool is_awaited = queues_.wants_events();
@@ -179,6 +188,18 @@ void Services::applied(kv::AppliedBatch& applied) {
   }
   if (replaced) {
     opened(*store_);
+  }
+}
+
+// Reports a large lease once, and again only after it has shrunk to half of the limit.
+void Services::check_lease_size(std::int64_t id) {
+  const kv::LeaseSize size = store_->leases().size_of(id);
+  const std::uint64_t needed = kv::memory_to_delete(size.keys, size.key_bytes);
+  const std::uint64_t limit = context_.settings.deletion_memory_limit;
+  if (needed <= limit / 2) {
+    reported_leases_.erase(id);
+  } else if (needed > limit && reported_leases_.insert(id).second) {
+    on_large_lease_(id, size.keys);
   }
 }
 

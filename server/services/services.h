@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -95,6 +96,8 @@ class Services final : public kv::ApplyListener {
     std::function<DroppedLines()> dropped_log_lines;
     // Called by the applier when it has opened the store, and after each batch.
     std::function<void(const kv::Store&)> on_store_change;
+    // Called by the applier when the keys of a lease begin to exceed the limit for a deletion.
+    std::function<void(std::int64_t id, std::uint64_t keys)> on_large_lease;
   };
 
   // `env`, `loop` and `backend` must outlive this object.
@@ -131,6 +134,7 @@ class Services final : public kv::ApplyListener {
   void begins(std::string_view command) override { apply_times_.begins(command); }
   void opened(kv::Store& store) override;
   void applied(kv::AppliedBatch& applied) override;
+  void check_lease_size(std::int64_t id);
 
   env::Env& env_;
   env::Executor& loop_;
@@ -158,6 +162,8 @@ class Services final : public kv::ApplyListener {
   // ---- Only used by the applier
   kv::Store* store_ = nullptr;
   const std::function<void(const kv::Store&)> on_store_change_;
+  const std::function<void(std::int64_t, std::uint64_t)> on_large_lease_;
+  std::set<std::int64_t> reported_leases_;
   CallTimes call_times_;
   std::unique_ptr<AutoCompactor> compactor_;               // null without automatic compaction
   std::unique_ptr<CorruptionChecker> corruption_checker_;  // null without regular comparisons

@@ -12,10 +12,6 @@ constexpr std::uint64_t kBytesPerDeletedKey = 700;
 // The key is in its record and in its summary. RocksDB copies both to its batch and its buffer.
 constexpr std::uint64_t kCopiesOfDeletedKey = 6;
 
-std::uint64_t memory_to_delete(std::string_view key) {
-  return kBytesPerDeletedKey + key.size() * kCopiesOfDeletedKey;
-}
-
 struct AddDeletedRanges {
   std::vector<KeyRange>& ranges;
 
@@ -42,14 +38,18 @@ std::vector<KeyRange> deleted_ranges(const Request& request) {
   return ranges;
 }
 
+std::uint64_t memory_to_delete(std::uint64_t keys, std::uint64_t key_bytes) {
+  return keys * kBytesPerDeletedKey + key_bytes * kCopiesOfDeletedKey;
+}
+
 std::uint64_t memory_to_delete_all(const KeyIndex& index) {
-  return index.size() * kBytesPerDeletedKey + index.memory() * kCopiesOfDeletedKey;
+  return memory_to_delete(index.size(), index.memory());
 }
 
 std::uint64_t memory_of_deletions(std::span<const ChangeEvent> events) {
   std::uint64_t bytes = 0;
   for (const ChangeEvent& event : events) {
-    bytes += event.kind == EventKind::kDelete ? memory_to_delete(event.kv.key.text()) : 0;
+    bytes += event.kind == EventKind::kDelete ? memory_to_delete(1, event.kv.key.size()) : 0;
   }
   return bytes;
 }
@@ -64,7 +64,7 @@ std::optional<std::uint64_t> exceeded_key_limit(const KeyIndex& index, std::vect
     index.scan({std::max(range.first, last_key), range.end}, [&](const IndexedKey& key) {
       if (key.is_live() && key.key() != last_key) {
         ++keys;
-        bytes += memory_to_delete(key.key());
+        bytes += memory_to_delete(1, key.key().size());
       }
       last_key = key.key();
       return bytes <= max_bytes;

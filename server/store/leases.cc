@@ -103,6 +103,12 @@ std::vector<std::string> Leases::keys(std::int64_t id) const {
   return keys;
 }
 
+LeaseSize Leases::size_of(std::int64_t id) const {
+  const auto at = leases_.find(id);
+  return at != leases_.end() ? LeaseSize{at->second.keys.size(), at->second.key_bytes}
+                             : LeaseSize{};
+}
+
 StoreRefusal Leases::check_keys(std::int64_t id,
                                 absl::FunctionRef<StoreRefusal(KeyRange)> check) const {
   const auto at = leases_.find(id);
@@ -128,10 +134,12 @@ void Leases::attach(IndexedKey& key, std::int64_t id) {
   }
   if (const auto old = leases_.find(key.lease()); old != leases_.end()) {
     old->second.keys.erase(&key);
+    old->second.key_bytes -= key.key().size();
   }
   const auto lease = leases_.find(id);
   if (lease != leases_.end()) {
     lease->second.keys.insert(&key);
+    lease->second.key_bytes += key.key().size();
   }
   key.attach(lease != leases_.end() ? id : 0);
 }

@@ -29,6 +29,12 @@ struct LeaseTerms {
   std::int64_t remaining_ttl = 0;  // at the last checkpoint; 0: the full TTL
 };
 
+// The number of keys that are attached to a lease, and the sum of their lengths.
+struct LeaseSize {
+  std::uint64_t keys = 0;
+  std::uint64_t key_bytes = 0;
+};
+
 class Leases {
  public:
   explicit Leases(BatchChanges& pending) : pending_(pending) {}
@@ -50,6 +56,8 @@ class Leases {
   [[nodiscard]] std::uint64_t bytes() const { return leases_.size() * kLeaseCost; }
   // Returns the keys of the lease in order. The result is empty if the lease does not exist.
   [[nodiscard]] std::vector<std::string> keys(std::int64_t id) const;
+  // Returns zeros if the lease does not exist.
+  [[nodiscard]] LeaseSize size_of(std::int64_t id) const;
 
   // Returns the first refusal of `check` for a key of the lease, or kNone. If `check` accepts the
   // range from the first key to the last one, the time does not depend on the number of keys.
@@ -67,6 +75,7 @@ class Leases {
   struct Lease {
     LeaseTerms terms;
     absl::btree_set<const IndexedKey*, KeyOrder> keys;
+    std::uint64_t key_bytes = 0;
   };
   void store(std::int64_t id, const LeaseTerms& terms);
 

@@ -5,6 +5,7 @@ import http.client
 import itertools
 import json
 import re
+import shlex
 import socket
 import struct
 from concurrent.futures import ThreadPoolExecutor
@@ -16,6 +17,7 @@ from harness import TIMEOUT, encoded, run, until
 from harness.http2 import (DATA, END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, WINDOW_UPDATE, frame, grpc_head,
                            received_frames)
 from harness.methods import methods
+from harness.pages import blocks
 
 MIB = 1 << 20
 METHODS = methods()
@@ -127,14 +129,18 @@ def test_the_watches_of_a_large_deletion_stay_within_the_budget(cluster):
     assert member.memory() < 256 * MIB
 
 
+def put_without_values(member, keys):
+    txn = METHODS["KV.Txn"]
+    with grpc.insecure_channel(f"{member.host}:{member.client_port}") as channel:
+        for first in range(0, len(keys), 125):
+            puts = [{"request_put": {"key": each}} for each in keys[first:first + 125]]
+            txn.call(channel, [txn.request(success=puts)], 1, (), TIMEOUT)
+
+
 @pytest.mark.parametrize("key_size, key_count, is_watched", [(50, 400_000, False), (2000, 15_000, True)])
 def test_only_deletions_that_fit_into_the_budget_are_accepted(cluster, key_size, key_count, is_watched):
     member = cluster.start_single("--memory-budget=256MiB")
-    txn = METHODS["KV.Txn"]
-    with grpc.insecure_channel(f"{member.host}:{member.client_port}") as channel:
-        for first in range(0, key_count, 125):
-            puts = [{"request_put": {"key": key(first + each).ljust(key_size)}} for each in range(125)]
-            txn.call(channel, [txn.request(success=puts)], 1, (), TIMEOUT)
+    put_without_values(member, [key(number).ljust(key_size) for number in range(key_count)])
 
     status, refusal = member.try_call("kv/deleterange", key=encoded("k"), range_end=encoded("l"))
     assert status == 400
@@ -149,6 +155,37 @@ def test_only_deletions_that_fit_into_the_budget_are_accepted(cluster, key_size,
         assert not is_watched or len(next(watch).events) == expected
     print(f"peak of the resident memory: {member.memory() // MIB} MiB")
     assert member.memory() < 256 * MIB
+
+
+def test_the_loop_of_the_guide_deletes_a_large_prefix(cluster):
+    member = cluster.start_single("--memory-budget=128MiB")
+    put_without_values(member, [b"/old", b"/older", *(b"/old/" + key(number) for number in range(90_000))])
+    (_, loop), = blocks("docs/server/limits.md", "sh")
+    done = run("sh", "-c", loop.replace("etcdctl", shlex.join(member.etcdctl_command())))
+    assert done.stdout.split() == ["29999", "29999", "30002"], done.stderr
+    assert member.etcdctl("get", "--prefix", "/", "--keys-only").split() == ["/old", "/older"]
+
+
+def test_a_member_warns_before_the_end_of_a_lease_exceeds_the_budget(cluster):
+    member = cluster.start_single("--memory-budget=128MiB")
+    for lease in 0xA1, 0xB2:
+        member.call("lease/grant", ID=lease, TTL=3600)
+
+    def attach(numbers, lease):  # the deletion of five such keys fits into the budget
+        for number in numbers:
+            member.call("kv/put", key=encoded(f"{number:02}" + "k" * 1_000_000), lease=lease)
+
+    def warnings_after_stop():
+        member.stop()
+        return re.findall(r"a lease has so many keys.*lease\W+(\w+)\W+keys\W+(\d+)", member.log())
+
+    attach(range(5), 0xA1)
+    attach(range(8), 0xB2)  # each step takes its keys from the other lease
+    attach(range(7), 0xA1)
+    attach(range(6), 0xB2)
+    assert warnings_after_stop() == [("b2", "6"), ("a1", "6"), ("b2", "6")]
+    member.start()
+    assert warnings_after_stop() == [("b2", "7")]
 
 
 def test_a_large_list_and_a_large_revision_do_not_displace_each_other(cluster):
