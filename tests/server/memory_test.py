@@ -171,7 +171,7 @@ def test_a_member_warns_before_the_end_of_a_lease_exceeds_the_budget(cluster):
     for lease in 0xA1, 0xB2:
         member.call("lease/grant", ID=lease, TTL=3600)
 
-    def attach(numbers, lease):  # the deletion of five such keys fits into the budget
+    def attach(numbers, lease):  # six such keys exceed the limit for a deletion
         for number in numbers:
             member.call("kv/put", key=encoded(f"{number:02}" + "k" * 1_000_000), lease=lease)
 
