@@ -72,4 +72,9 @@ void append_event(int field, const kv::ChangeEvent& event, bool with_previous, B
   });
 }
 
+void append_key(int field, std::string_view key, BytesBuilder& out) {
+  wire::WriterTo writer{out};
+  write_bytes(writer, field, key);
+}
+
 }  // namespace quorate::server

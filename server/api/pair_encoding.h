@@ -2,6 +2,9 @@
 // generated classes would write, but the values are not first copied into such a class.
 #pragma once
 
+#include <cstddef>
+#include <string_view>
+
 #include "quorate/bytes.h"
 #include "server/store/key_value.h"
 
@@ -11,5 +14,10 @@ namespace quorate::server {
 // mvccpb.Event. Requires: `out` has room for it, and `field` is less than 16.
 void append_pair(int field, const kv::KeyValue& pair, BytesBuilder& out);
 void append_event(int field, const kv::ChangeEvent& event, bool with_previous, BytesBuilder& out);
+
+// The maximum size of the tag and the length that append_key() writes in front of a key.
+inline constexpr std::size_t kMaxKeyOverhead = 6;
+// Appends a field of the type `bytes`, with the same requirements.
+void append_key(int field, std::string_view key, BytesBuilder& out);
 
 }  // namespace quorate::server

@@ -148,4 +148,23 @@ void raise_no_space_alarm(ServiceContext& context) {
       });
 }
 
+void read_store_to_respond(ServiceContext& context, Freshness freshness,
+                           const std::shared_ptr<const ClientIdentity>& identity,
+                           const rpc::Reply& reply,
+                           std::function<void(kv::Store&, const ClientIdentity&)> respond) {
+  read_store_as(context, freshness, identity,
+                [&context, freshness, identity, reply, respond = std::move(respond)](
+                    const rpc::Status& status, const ClientIdentity& now, kv::Store* store) {
+                  if (!status.ok()) {
+                    reply.finish(status);
+                  } else if (reply.has_room()) {
+                    respond(*store, now);
+                  } else {
+                    reply.when_room([&context, freshness, identity, reply, respond] {
+                      read_store_to_respond(context, freshness, identity, reply, respond);
+                    });
+                  }
+                });
+}
+
 }  // namespace quorate::server

@@ -156,35 +156,31 @@ using ClientStoreReader = std::function<void(const rpc::Status& status,
 void read_store_as(ServiceContext& context, Freshness freshness,
                    const std::shared_ptr<const ClientIdentity>& identity, ClientStoreReader reader);
 
-// Reads the store for a client. `fill` fills in the response. If `fill` returns an error, the
-// client receives this error instead. The response is created only when the client has read its
-// earlier answers, so that answers do not accumulate in memory.
+// Reads the store for a client, and lets `respond` answer the call unless the read fails. It first
+// waits until the client has read its earlier answers, so that answers do not accumulate in memory.
+void read_store_to_respond(ServiceContext& context, Freshness freshness,
+                           const std::shared_ptr<const ClientIdentity>& identity,
+                           const rpc::Reply& reply,
+                           std::function<void(kv::Store&, const ClientIdentity&)> respond);
+
+// Reads the store like read_store_to_respond(). `fill` fills in the response. If `fill` returns an
+// error, the client receives this error instead.
 template <class Response, class Fill>
 void respond_from_store(ServiceContext& context, Freshness freshness,
                         const std::shared_ptr<const ClientIdentity>& identity,
-                        rpc::TypedReply<Response> answer, Fill fill) {
-  read_store_as(context, freshness, identity,
-                [&context, freshness, identity, answer = std::move(answer), fill = std::move(fill)](
-                    const rpc::Status& status, const ClientIdentity& now, kv::Store* store) {
-                  if (!status.ok()) {
-                    answer(status);
-                    return;
-                  }
-                  if (!answer.has_room()) {
-                    answer.when_room([&context, freshness, identity, answer, fill] {
-                      respond_from_store(context, freshness, identity, answer, fill);
-                    });
-                    return;
-                  }
-                  Response response;
-                  context.fill(*response.mutable_header(), store->keys().revision());
-                  const rpc::Status filled = fill(response, *store, now);
-                  if (filled.ok()) {
-                    answer(response);
-                  } else {
-                    answer(filled);
-                  }
-                });
+                        const rpc::TypedReply<Response>& answer, Fill fill) {
+  read_store_to_respond(
+      context, freshness, identity, answer.untyped(),
+      [&context, answer, fill = std::move(fill)](kv::Store& store, const ClientIdentity& now) {
+        Response response;
+        context.fill(*response.mutable_header(), store.keys().revision());
+        const rpc::Status filled = fill(response, store, now);
+        if (filled.ok()) {
+          answer(response);
+        } else {
+          answer(filled);
+        }
+      });
 }
 // Returns an empty client, for methods that do not check who the client is.
 inline std::shared_ptr<const ClientIdentity> any_client() {

@@ -62,9 +62,6 @@ class TypedReply {
   }
   void operator()(Status status) const { reply_.finish(std::move(status)); }
   [[nodiscard]] bool over() const { return reply_.over(); }
-  // See Reply::has_room() and Reply::when_room().
-  [[nodiscard]] bool has_room() const { return reply_.has_room(); }
-  void when_room(ResumeCallback resume) const { reply_.when_room(std::move(resume)); }
   [[nodiscard]] const Reply& untyped() const { return reply_; }
 
  private:

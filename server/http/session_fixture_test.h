@@ -164,10 +164,11 @@ class World {
              const rpc::TypedReply<pb::RangeResponse>& answer) {
     seen.metadata = call.metadata();
     if (request.key() == "big") {
-      if (answer.has_room()) {
+      if (answer.untyped().has_room()) {
         answer(large_response());
       } else {
-        answer.when_room([this, &call, request, answer] { range(call, request, answer); });
+        answer.untyped().when_room(
+            [this, &call, request, answer] { range(call, request, answer); });
       }
     } else if (request.key() == "hold") {
       seen.held.push_back(call.reply());

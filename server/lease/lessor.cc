@@ -30,7 +30,7 @@ Duration fit_into_step(std::vector<std::int64_t>& ids, const kv::Leases& leases,
   Duration filled{0};
   std::size_t count = 0;
   for (; count < ids.size() && filled < step; ++count) {
-    filled += (1 + std::ssize(leases.keys(ids[count]))) * kTimePerRemoval;
+    filled += static_cast<std::int64_t>(1 + leases.size_of(ids[count]).keys) * kTimePerRemoval;
   }
   ids.resize(count);
   return filled;

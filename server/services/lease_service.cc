@@ -9,6 +9,7 @@
 
 #include <google/protobuf/io/coded_stream.h>
 #include "base/assert.h"
+#include "server/api/pair_encoding.h"
 #include "server/proto/lease.pb.h"
 
 namespace quorate::server {
@@ -98,78 +99,88 @@ Bytes encode_lease_list(const ServiceContext& context, const kv::Store& store) {
   return Bytes::copy_of(std::string_view{encoded});
 }
 
-void list_leases(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& identity,
-                 const rpc::TypedReply<pb::LeaseLeasesResponse>& reply) {
-  read_store_as(
-      context, Freshness::kLinearizable, identity,
-      [&context, identity, reply](const rpc::Status& read, const ClientIdentity& now,
-                                  kv::Store* store) {
-        if (read.ok() && !reply.has_room()) {
-          reply.when_room([&context, identity, reply] { list_leases(context, identity, reply); });
-          return;
-        }
-        if (!read.ok()) {
-          reply(read);
-          return;
-        }
-        const rpc::Status status = status_of(check_all_leases(*store, now));
-        if (status.ok()) {
-          reply.encoded(encode_lease_list(context, *store));
-        } else {
-          reply(status);
-        }
-      });
-}
-
 void leases(ServiceContext& context, rpc::Call& call, const pb::LeaseLeasesRequest& /*message*/,
             const rpc::TypedReply<pb::LeaseLeasesResponse>& answer) {
   if (const auto identity = identify(context, call, answer)) {
-    list_leases(context, identity, answer);
+    read_store_to_respond(context, Freshness::kLinearizable, identity, answer.untyped(),
+                          [&context, answer](const kv::Store& store, const ClientIdentity& now) {
+                            const rpc::Status status = status_of(check_all_leases(store, now));
+                            if (status.ok()) {
+                              answer.encoded(encode_lease_list(context, store));
+                            } else {
+                              answer(status);
+                            }
+                          });
   }
 }
 
-// Adds the keys that are attached to the lease. They are at least as recent as the leader's answer
-// about the TTL, because this read was confirmed after that answer.
-rpc::Status fill_keys(const kv::Store& store, const ClientIdentity& identity,
-                      pb::LeaseTimeToLiveResponse& response) {
-  for (const std::string& key : store.leases().keys(response.id())) {
-    const auto refusal =
-        store.auth().check_access(identity.caller(), {key, {}}, kv::PermissionKind::kRead);
-    if (refusal != kv::StoreRefusal::kNone) {
-      return status_of(refusal);
-    }
-    response.add_keys(key);
+// Sends the response with the keys of its lease. A lease can have millions of keys, so they are
+// copied only once, and only if the response is not too large.
+void answer_with_keys(const kv::Store& store, const ClientIdentity& identity,
+                      const pb::LeaseTimeToLiveResponse& response,
+                      const rpc::TypedReply<pb::LeaseTimeToLiveResponse>& answer) {
+  const kv::StoreRefusal refusal = store.leases().check_keys(response.id(), [&](kv::KeyRange keys) {
+    return store.auth().check_access(identity.caller(), keys, kv::PermissionKind::kRead);
+  });
+  if (refusal != kv::StoreRefusal::kNone) {
+    answer(status_of(refusal));
+    return;
   }
-  return {};
+  const kv::LeaseSize size = store.leases().size_of(response.id());
+  const std::size_t capacity =
+      response.ByteSizeLong() + size.key_bytes + size.keys * kMaxKeyOverhead;
+  if (const std::size_t limit = answer.untyped().max_message_bytes(); capacity > limit) {
+    answer(rpc::answer_too_large(limit));
+    return;
+  }
+  BytesBuilder out{capacity};
+  rpc::append_encoded(response, out);
+  store.leases().for_each_key(response.id(), [&out](std::string_view key) {
+    append_key(pb::LeaseTimeToLiveResponse::kKeysFieldNumber, key, out);
+  });
+  answer.encoded(out.finish());
+}
+
+// Answers with the TTL that the leader has reported. The keys are at least as recent as this TTL,
+// because the read is confirmed after the leader's answer.
+void report_ttl(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& identity,
+                std::int64_t id, bool with_keys, LeaseTtl time,
+                const rpc::TypedReply<pb::LeaseTimeToLiveResponse>& answer) {
+  read_store_to_respond(
+      context, Freshness::kLinearizable, identity, answer.untyped(),
+      [&context, id, with_keys, time, answer](const kv::Store& store, const ClientIdentity& now) {
+        if (const rpc::Status known = status_of(store.auth().check_user(now.caller()));
+            !known.ok()) {
+          answer(known);
+          return;
+        }
+        pb::LeaseTimeToLiveResponse response;
+        context.fill(*response.mutable_header(), store.keys().revision());
+        response.set_id(id);
+        response.set_ttl(time.granted > 0 ? time.left : -1);
+        response.set_grantedttl(time.granted);
+        if (with_keys) {
+          answer_with_keys(store, now, response, answer);
+        } else {
+          answer(response);
+        }
+      });
 }
 
 void time_to_live(ServiceContext& context, rpc::Call& call,
                   const pb::LeaseTimeToLiveRequest& message,
                   const rpc::TypedReply<pb::LeaseTimeToLiveResponse>& answer) {
-  const auto identity = identify(context, call, answer);
-  if (!identity) {
-    return;
+  if (const auto identity = identify(context, call, answer)) {
+    ask_leader(context, message.id(), false,
+               [&context, identity, id = message.id(), with_keys = message.keys(), answer](
+                   const rpc::Status& status, LeaseTtl time) {
+                 if (status.ok()) {
+                   report_ttl(context, identity, id, with_keys, time, answer);
+                 } else {
+                   answer(status);
+                 }
+               });
   }
-  const std::int64_t id = message.id();
-  const bool keys = message.keys();
-  ask_leader(context, id, false,
-             [&context, answer, identity, id, keys](const rpc::Status& status, LeaseTtl time) {
-               if (!status.ok()) {
-                 answer(status);
-                 return;
-               }
-               respond_to_user(context, identity, answer,
-                               [id, keys, time](pb::LeaseTimeToLiveResponse& response,
-                                                const kv::Store& store, const ClientIdentity& now) {
-                                 response.set_id(id);
-                                 response.set_ttl(time.granted > 0 ? time.left : -1);
-                                 response.set_grantedttl(time.granted);
-                                 if (keys) {
-                                   return fill_keys(store, now, response);
-                                 }
-                                 return rpc::Status{};
-                               });
-             });
 }
 
 // Answers each request of the stream. The stream ends when the client has closed its sending side

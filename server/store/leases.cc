@@ -95,12 +95,16 @@ std::vector<std::int64_t> Leases::all() const {
 
 std::vector<std::string> Leases::keys(std::int64_t id) const {
   std::vector<std::string> keys;
+  for_each_key(id, [&keys](std::string_view key) { keys.emplace_back(key); });
+  return keys;
+}
+
+void Leases::for_each_key(std::int64_t id, absl::FunctionRef<void(std::string_view)> visit) const {
   if (const auto at = leases_.find(id); at != leases_.end()) {
     for (const IndexedKey* key : at->second.keys) {
-      keys.emplace_back(key->key());
+      visit(key->key());
     }
   }
-  return keys;
 }
 
 LeaseSize Leases::size_of(std::int64_t id) const {

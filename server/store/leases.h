@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include <absl/container/btree_map.h>
@@ -56,6 +57,8 @@ class Leases {
   [[nodiscard]] std::uint64_t bytes() const { return leases_.size() * kLeaseCost; }
   // Returns the keys of the lease in order. The result is empty if the lease does not exist.
   [[nodiscard]] std::vector<std::string> keys(std::int64_t id) const;
+  // Visits the same keys without copying them. Requires: `visit` does not change the store.
+  void for_each_key(std::int64_t id, absl::FunctionRef<void(std::string_view)> visit) const;
   // Returns zeros if the lease does not exist.
   [[nodiscard]] LeaseSize size_of(std::int64_t id) const;
 

@@ -129,11 +129,11 @@ def test_the_watches_of_a_large_deletion_stay_within_the_budget(cluster):
     assert member.memory() < 256 * MIB
 
 
-def put_without_values(member, keys):
+def put_without_values(member, keys, lease=0):
     txn = METHODS["KV.Txn"]
     with grpc.insecure_channel(f"{member.host}:{member.client_port}") as channel:
         for first in range(0, len(keys), 125):
-            puts = [{"request_put": {"key": each}} for each in keys[first:first + 125]]
+            puts = [{"request_put": {"key": each, "lease": lease}} for each in keys[first:first + 125]]
             txn.call(channel, [txn.request(success=puts)], 1, (), TIMEOUT)
 
 
@@ -186,6 +186,21 @@ def test_a_member_warns_before_the_end_of_a_lease_exceeds_the_budget(cluster):
     assert warnings_after_stop() == [("b2", "6"), ("a1", "6"), ("b2", "6")]
     member.start()
     assert warnings_after_stop() == [("b2", "7")]
+
+
+def test_lists_of_the_keys_of_a_huge_lease_stay_within_the_budget(cluster):
+    member = cluster.start_single("--memory-budget=256MiB")
+    member.call("lease/grant", ID=1, TTL=3600)
+    keys = [key(number).ljust(50) for number in range(400_000)]
+    put_without_values(member, keys, lease=1)
+
+    for _ in range(5):
+        with contextlib.closing(Call(member, "Lease.LeaseTimeToLive", ID=1, keys=True).responses()) as responses:
+            assert list(next(responses).keys) == keys
+    status, refusal = member.try_call("lease/timetolive", ID=1, keys=True)  # JSON has a lower limit
+    assert status == 429 and "larger than the limit" in refusal["message"]
+    print(f"peak of the resident memory: {member.memory() // MIB} MiB")
+    assert member.memory() < 256 * MIB
 
 
 def test_a_large_list_and_a_large_revision_do_not_displace_each_other(cluster):
