@@ -1,6 +1,7 @@
 #include "server/member/member.h"
 
-#include "base/text.h"
+#include <fmt/format.h>
+
 #include "server/member/call_trace.h"
 #include "server/member/publishing.h"
 #include "server/member/repair_history.h"
@@ -273,7 +274,7 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
     log_.warn(
         "a lease has so many keys that its end may exhaust the memory; spread them over several "
         "leases, or give all members more memory",
-        {{"lease", hex_of_number(static_cast<std::uint64_t>(id))}, {"keys", keys}});
+        {{"lease", fmt::format("{:x}", id)}, {"keys", keys}});
   };
   parts.dropped_log_lines = [this] { return log_.dropped(); };
   parts.on_store_change = [this](const kv::Store& store) {

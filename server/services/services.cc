@@ -191,14 +191,16 @@ void Services::applied(kv::AppliedBatch& applied) {
   }
 }
 
-// Reports a large lease once, and again only after it has shrunk to half of the limit.
+// Reports a lease that exceeds the limit, and again whenever it has doubled. Forgets the report
+// when the lease has shrunk to half of the limit.
 void Services::check_lease_size(std::int64_t id) {
   const kv::LeaseSize size = store_->leases().size_of(id);
   const std::uint64_t needed = kv::memory_to_delete(size.keys, size.key_bytes);
   const std::uint64_t limit = context_.settings.deletion_memory_limit;
   if (needed <= limit / 2) {
     reported_leases_.erase(id);
-  } else if (needed > limit && reported_leases_.insert(id).second) {
+  } else if (needed > limit && needed >= 2 * reported_leases_[id]) {
+    reported_leases_[id] = needed;
     on_large_lease_(id, size.keys);
   }
 }

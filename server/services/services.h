@@ -4,8 +4,8 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
-#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -96,7 +96,8 @@ class Services final : public kv::ApplyListener {
     std::function<DroppedLines()> dropped_log_lines;
     // Called by the applier when it has opened the store, and after each batch.
     std::function<void(const kv::Store&)> on_store_change;
-    // Called by the applier when the keys of a lease begin to exceed the limit for a deletion.
+    // Called by the applier when the keys of a lease begin to exceed the limit for a deletion, and
+    // whenever they have doubled since.
     std::function<void(std::int64_t id, std::uint64_t keys)> on_large_lease;
   };
 
@@ -163,7 +164,8 @@ class Services final : public kv::ApplyListener {
   kv::Store* store_ = nullptr;
   const std::function<void(const kv::Store&)> on_store_change_;
   const std::function<void(std::int64_t, std::uint64_t)> on_large_lease_;
-  std::set<std::int64_t> reported_leases_;
+  // The memory that the end of each large lease needed when the lease was last reported.
+  std::map<std::int64_t, std::uint64_t> reported_leases_;
   CallTimes call_times_;
   std::unique_ptr<AutoCompactor> compactor_;               // null without automatic compaction
   std::unique_ptr<CorruptionChecker> corruption_checker_;  // null without regular comparisons

@@ -157,13 +157,24 @@ def test_only_deletions_that_fit_into_the_budget_are_accepted(cluster, key_size,
     assert member.memory() < 256 * MIB
 
 
+def run_deletion_loop(member):
+    (_, loop), = blocks("docs/server/limits.md", "sh")
+    return run("sh", "-c", loop.replace("etcdctl", shlex.join(member.etcdctl_command())))
+
+
 def test_the_loop_of_the_guide_deletes_a_large_prefix(cluster):
     member = cluster.start_single("--memory-budget=128MiB")
-    put_without_values(member, [b"/old", b"/older", *(b"/old/" + key(number) for number in range(90_000))])
-    (_, loop), = blocks("docs/server/limits.md", "sh")
-    done = run("sh", "-c", loop.replace("etcdctl", shlex.join(member.etcdctl_command())))
-    assert done.stdout.split() == ["29999", "29999", "30002"], done.stderr
+    put_without_values(member, [b"/old", b"/older", *(b"/old/%0200d" % number for number in range(25_000))])
+    done = run_deletion_loop(member)
+    assert (done.returncode, done.stdout.split(), done.stderr) == (0, ["9999", "9999", "5002"], "")
     assert member.etcdctl("get", "--prefix", "/", "--keys-only").split() == ["/old", "/older"]
+
+
+def test_the_loop_of_the_guide_fails_if_its_step_is_too_large(cluster):
+    member = cluster.start_single("--memory-budget=128MiB")
+    put_without_values(member, [b"/old/%0500d" % number for number in range(11_000)])
+    done = run_deletion_loop(member)
+    assert done.returncode != 0 and "the deletion needs too much memory" in done.stderr
 
 
 def test_a_member_warns_before_the_end_of_a_lease_exceeds_the_budget(cluster):
@@ -186,6 +197,17 @@ def test_a_member_warns_before_the_end_of_a_lease_exceeds_the_budget(cluster):
     assert warnings_after_stop() == [("b2", "6"), ("a1", "6"), ("b2", "6")]
     member.start()
     assert warnings_after_stop() == [("b2", "7")]
+
+
+def test_the_warnings_follow_a_growing_lease_and_name_it_like_etcdctl(cluster):
+    member = cluster.start_single("--memory-budget=128MiB")
+    member.call("lease/grant", ID=-0xA1, TTL=3600)
+    put_without_values(member, [key(number).ljust(50) for number in range(70_000)], lease=-0xA1)
+    listed = run(member.program, "ctl", f"--endpoints={member.endpoints}", "lease", "list")
+    assert listed.stdout.split() == member.etcdctl("lease", "list").split()
+    member.stop()
+    warnings = re.findall(r"a lease has so many keys.*lease\W+?(-?\w+)\W+keys\W+(\d+)", member.log())
+    assert warnings == [("-a1", "33625"), ("-a1", "67250")]
 
 
 def test_lists_of_the_keys_of_a_huge_lease_stay_within_the_budget(cluster):

@@ -4,7 +4,6 @@
 #include <absl/strings/str_join.h>
 #include <iostream>
 
-#include "base/text.h"
 #include "server/proto/lease.pb.h"
 #include "server/tools/ctl/ctl_commands.h"
 #include "server/tools/ctl/event_waiter.h"
@@ -16,11 +15,7 @@ namespace {
 
 namespace pb = etcdserverpb;
 
-std::string lease_name(std::int64_t lease) {
-  constexpr std::size_t kDigits = 16;
-  const std::string digits = hex_of_number(static_cast<std::uint64_t>(lease));
-  return std::string(kDigits - digits.size(), '0') + digits;
-}
+std::string lease_name(std::int64_t lease) { return fmt::format("{:016x}", lease); }
 
 int run_grant(Context& context) {
   check_argument_count(context, 1, 1, "lease grant command needs TTL argument");
