@@ -17,7 +17,7 @@ void append_event(int field, const kv::ChangeEvent& event, bool with_previous, B
 
 // The maximum size of the tag and the length that append_key() writes in front of a key.
 inline constexpr std::size_t kMaxKeyOverhead = 6;
-// Appends a field of the type `bytes`, with the same requirements.
+// Appends a field of the type `bytes`. Requires: `out` has room, and `field` is less than 16.
 void append_key(int field, std::string_view key, BytesBuilder& out);
 
 }  // namespace quorate::server

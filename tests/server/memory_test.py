@@ -207,6 +207,7 @@ def test_the_warnings_follow_a_growing_lease_and_name_it_like_etcdctl(cluster):
     assert listed.stdout.split() == member.etcdctl("lease", "list").split()
     member.stop()
     warnings = re.findall(r"a lease has so many keys.*lease\W+?(-?\w+)\W+keys\W+(\d+)", member.log())
+    # The limit allows 33,554 such keys, and each transaction adds 125.
     assert warnings == [("-a1", "33625"), ("-a1", "67250")]
 
 
