@@ -173,6 +173,8 @@ Result<std::string> Runtime::Parts::answer_discovery(const Bytes& question) cons
   report.committed = status.at.configuration_index <= status.at.committed;
   report.configuration = status.configuration;
   report.term = status.at.term;
+  report.last = status.at.last;
+  report.is_intact = !status.at.stopped && options.is_state_intact();
   if (!request->data.empty() && options.answer_discovery_data) {
     report.data = options.answer_discovery_data(request->data);
   }

@@ -65,6 +65,9 @@ struct RuntimeOptions {
   // Returns the data for the report, if a discovery request for a running group contains data
   // (discovery.h). Called on the event loop. May be empty.
   std::function<std::string(const std::string& data)> answer_discovery_data;
+  // Returns false if the program knows of a fault in the files of its state machine. Other nodes
+  // learn this from the report. Called on the event loop.
+  std::function<bool()> is_state_intact = [] { return true; };
   // Called once, with the address on which the node listens, or with the reason why it cannot.
   std::function<void(Result<env::Address>)> listening;
   // Called on the event loop with the address of a node that may belong to another cluster: it has

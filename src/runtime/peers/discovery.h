@@ -26,7 +26,7 @@ namespace quorate {
 //
 //     request = version group data
 //     report  = version cluster sender configuration_index committed configuration known_nodes...
-//               term data incarnation excluded_nodes...
+//               term data incarnation excluded_nodes... last_index last_term is_intact
 //
 // The version is one byte, 1. All other numbers are varints. A configuration is its size and the
 // bytes of Configuration::encode(). A request for group 0 concerns only the node itself. The report
@@ -43,6 +43,8 @@ struct DiscoveryReport {
   std::string data;
   Incarnation incarnation;             // of the sender
   std::vector<NodeId> excluded_nodes;  // the known nodes that force_new_cluster() has removed
+  LogPosition last;                    // of the sender's log
+  bool is_intact = false;              // the replica runs, and knows of no fault in its state
 
   friend bool operator==(const DiscoveryReport&, const DiscoveryReport&) = default;
 };

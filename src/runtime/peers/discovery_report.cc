@@ -37,7 +37,8 @@ std::string encode(const DiscoveryReport& report) {
   std::string out(1, kDiscoveryVersion);
   wire::append(out, report.cluster, report.sender, report.configuration_index, report.committed,
                report.configuration, report.known_nodes, report.term, report.data,
-               report.incarnation, report.excluded_nodes);
+               report.incarnation, report.excluded_nodes, report.last.index, report.last.term,
+               report.is_intact);
   return out;
 }
 
@@ -57,6 +58,9 @@ Result<DiscoveryReport> decode_discovery_report(const Bytes& bytes) {
   in("data", report.data);
   in("incarnation", report.incarnation);
   in("excluded_nodes", report.excluded_nodes);
+  in("last_index", report.last.index);
+  in("last_term", report.last.term);
+  in("is_intact", report.is_intact);
   in.expect_end();
   if (in.failed()) {
     return in.error();

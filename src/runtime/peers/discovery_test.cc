@@ -33,6 +33,8 @@ DiscoveryReport some_census() {
   report.data = "data";
   report.incarnation = Incarnation{5};
   report.excluded_nodes = {NodeId{9}};
+  report.last = {Index{14}, Term{4}};
+  report.is_intact = true;
   return report;
 }
 
