@@ -71,6 +71,9 @@ Result<void> Store::load() {
   const auto position = engine_->get(kPositionKey);
   QUORATE_RETURN_IF_ERROR(position);
   position_ = position->value_or(Bytes{}).text();
+  const auto copied_at = engine_->get(kCopiedKey);
+  QUORATE_RETURN_IF_ERROR(copied_at);
+  copied_at_ = copied_at->value_or(Bytes{}).text();
   return {};
 }
 
@@ -274,6 +277,19 @@ Result<StoreView> Store::view() {
                    keys_.limits().transfer_step_bytes};
 }
 
+Result<void> Store::confirm_copy() {
+  if (failed_) {
+    return *failed_;
+  }
+  EngineBatch batch;
+  batch.remove(std::string{kCopiedKey});
+  if (auto written = engine_->write(batch); !written) {
+    return fail(written.error());
+  }
+  copied_at_.clear();
+  return flush();
+}
+
 Result<bool> Store::clean(std::size_t budget) {
   if (failed_) {
     return *failed_;
@@ -313,6 +329,7 @@ Result<StateMachine::FinishSnapshot> Store::snapshot(const std::string& folder) 
 Result<void> Store::restore(const std::string& folder, std::string_view position) {
   EngineBatch amend;
   amend.put(std::string{kPositionKey}, Bytes::copy_of(position));
+  amend.put(std::string{kCopiedKey}, Bytes::copy_of(position));
   if (auto installed = engine_->install(folder, amend); !installed) {
     return fail(installed.error());
   }

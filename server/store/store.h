@@ -117,6 +117,9 @@ class Store final : public StateMachine {
   }
   // Returns the log position of the last batch.
   [[nodiscard]] const std::string& position() const { return position_; }
+  // Returns the position of the last restore(), or an empty string after confirm_copy(). Until
+  // then, the store only repeats what the source of its snapshot contained.
+  [[nodiscard]] const std::string& copied_at() const { return copied_at_; }
   [[nodiscard]] const DigestHistory& digests() const { return digests_; }
   [[nodiscard]] const Keyspace& keys() const { return keys_; }
   [[nodiscard]] const Leases& leases() const { return leases_; }
@@ -126,6 +129,8 @@ class Store final : public StateMachine {
 
   // ---- Maintenance
 
+  // Records durably that the other members have confirmed the content of the last restore().
+  Result<void> confirm_copy();
   // Removes obsolete changes (compaction_cleanup.h). Returns true if there are more.
   Result<bool> clean(std::size_t budget);
   // Returns a function that frees the disk space of removed changes. Another thread may run it.
@@ -157,6 +162,7 @@ class Store final : public StateMachine {
   Auth auth_;
   ClusterSettings settings_;
   std::string position_;
+  std::string copied_at_;
   DigestHistory digests_;
   AppliedBatch applied_;
   // Whether auth is enabled, and the revision of its rules, as last reported to the listener.

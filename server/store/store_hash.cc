@@ -86,8 +86,8 @@ Result<std::uint64_t> hash_all(const StoreView& view, const std::atomic<bool>& c
   const auto add = [&](std::string_view key, std::string_view value) {
     // The hash omits these records and the pages of summaries, because they can differ between
     // stores with the same content.
-    const bool own =
-        key == kPositionKey || key == kProgressKey || key == kCleanedKey || key == kKeyCountKey;
+    const bool own = key == kPositionKey || key == kProgressKey || key == kCopiedKey ||
+                     key == kCleanedKey || key == kKeyCountKey;
     sum += own ? 0 : hash_of_record(key, value);
     return !cancelled.load(std::memory_order_relaxed);
   };
