@@ -284,7 +284,8 @@ Result<void> check_has_only(Program program, env::Files& files, const MemberPath
       return {};
     }
     return invalid(
-        fmt::format("{} contains data of both etcd and Quorate. To use etcd's, move {} and {} "
+        fmt::format("{} contains data of both etcd and Quorate, and either may be the newer "
+                    "one. To use etcd's, move {} and {} "
                     "away; to use Quorate's, move {} and {}/*.wal away",
                     paths.data_dir, paths.quorate_store(), paths.quorate_node(),
                     paths.etcd_snapshots(), paths.etcd_log()));

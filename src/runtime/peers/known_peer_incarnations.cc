@@ -78,15 +78,17 @@ Result<bool> KnownPeers::check_or_add(NodeId node, Incarnation incarnation) {
   const auto [at, is_new] = known_.try_emplace(node, incarnation);
   if (at->second == Incarnation{}) {
     return invalid(node_label(node) +
-                   " was excluded when a member was forced to continue alone. Add it again with an "
+                   " was excluded when a member was forced to continue alone. Keep its directory, "
+                   "which may have the only copy of some writes. Add it again with an "
                    "empty directory and an id that was never used");
   }
   if (at->second != incarnation) {
-    return invalid(node_label(node) + " has lost its disk: its incarnation is " +
-                   hex_of_number(incarnation.value()) + ", and was " +
-                   hex_of_number(at->second.value()) +
-                   " before. Remove it from its groups, and add it again with an id that was never "
-                   "used");
+    return invalid(
+        node_label(node) + " has lost its disk, or this node has: its incarnation is " +
+        hex_of_number(incarnation.value()) + ", and was " + hex_of_number(at->second.value()) +
+        " before. If this cluster was founded again on empty disks, that node may have "
+        "the only copy of the old data, so stop this cluster. Otherwise, remove that node "
+        "from its groups, and add it again with an id that was never used");
   }
   return is_new;
 }

@@ -29,8 +29,8 @@ Result<wal::Manifest> verify_with_retries(wal::SnapshotStore& snapshots, GroupId
 
 Error machine_is_not_empty() {
   return invalid(
-      "the state machine is not empty, but the group is new; delete its data, or move the data "
-      "away and pass it as an initial snapshot");
+      "the state machine is not empty, but the group is new. Its files may be the only copy of "
+      "this data: move them elsewhere, and pass them as an initial snapshot if you need them");
 }
 
 }  // namespace
@@ -81,10 +81,12 @@ Result<RecoveredReplica> recover(GroupId id, std::unique_ptr<StateMachine> machi
     at.value() = snapshot;  // nothing was applied, so the members are those of the group's creation
   }
   if (at->last.index > recovered.last) {
-    return corrupt(group + "the state machine has applied " + describe(at->last) +
-                   ", but the log ends at " + std::to_string(recovered.last.value()) +
-                   ": one of them belongs to another node, or was restored from a backup. Remove "
-                   "this node from the group, and add it again with an empty directory");
+    return corrupt(
+        group + "the state machine has applied " + describe(at->last) + ", but the log ends at " +
+        std::to_string(recovered.last.value()) +
+        ": one of them belongs to another node, or was restored from a backup. The state machine "
+        "may have the newest data, so keep its files. Remove "
+        "this node from the group, and add it again with an empty directory");
   }
   RecoveredReplica replica;
   replica.core.hard_state = recovered.hard_state;
