@@ -212,6 +212,14 @@ groups:
           summary: "The store of {{ $labels.instance }} is damaged, or differs from another member's."
           runbook: docs/server/monitoring.md#quoratestorefaulty
 
+      - alert: QuorateOutvotedStore
+        expr: quorate_outvoted_store{job=~"quorate.*"} == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} keeps the outvoted store {{ $labels.folder }}."
+          runbook: docs/server/monitoring.md#quorateoutvotedstore
+
       - alert: QuorateMemberRepaired
         expr: increase(quorate_repairs_total{job=~"quorate.*", kind=~"store|replaced"}[1h]) > 0
         labels:

@@ -13,6 +13,7 @@
 #include "server/cli/command_helpers.h"
 #include "server/cli/commands.h"
 #include "server/config/member_folder.h"
+#include "server/member/store_repair.h"
 #include "wal/data_directory.h"
 #include "wal/log_inspection.h"
 
@@ -61,17 +62,13 @@ int force(const std::string& directory, bool confirmed) {
     std::fprintf(
         stderr,
         "quorate log: force-new-cluster: this loses all entries that only the other members have, "
-        "even if they were acknowledged.\nRead docs/library/operate.md, delete the directories of "
-        "the "
-        "other members, and repeat the command with --i-have-lost-the-majority\n");
+        "even if they were acknowledged.\nRead docs/library/operate.md, stop the other members but "
+        "keep their directories, and repeat the command with --i-have-lost-the-majority\n");
     return 1;
   }
   env::PosixFiles files;
-  if (files.exists(env::join(directory, "snapshots.rejected"))) {  // see member/store_repair.h
-    return print_error("quorate log",
-                       invalid("this member is replacing its store, and needs a copy from the "
-                               "others. Force another member, or first return to the old store "
-                               "(docs/server/troubleshooting.md)"));
+  if (const auto has_store = server::check_has_store(files, directory); !has_store) {
+    return print_error("quorate log", has_store.error());
   }
   const auto forced = force_new_cluster(files, directory);
   if (!forced) {

@@ -258,7 +258,7 @@ class ServerProcess final : private MemberHost {
   std::unique_ptr<kv::Store> make_store(const StoreSettings& settings) override {
     kv::RocksOptions rocks;
     rocks.disk_is_full = settings.on_disk_full;
-    rocks.on_damage = settings.on_damage;
+    rocks.on_fault = settings.on_fault;
     rocks.max_open_files = store_files();
     rocks.write_buffer_bytes = options_.write_buffer_bytes;
     rocks.block_cache_bytes = options_.block_cache_bytes;

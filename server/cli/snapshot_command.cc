@@ -170,7 +170,7 @@ void add_extract(CLI::App& command, int& exit_code) {
   auto arguments = std::make_shared<ExtractArguments>();
   subcommand
       ->add_option("DATA_DIR", arguments->paths.data_dir,
-                   "The member's --data-dir, which is only read")
+                   "The member's --data-dir, or a store that it has set aside; it is only read")
       ->required();
   subcommand->add_option("FILE", arguments->file, "The snapshot to create")->required();
   subcommand->add_option("--wal-dir", arguments->paths.wal_dir, "The member's --wal-dir, if any");

@@ -2,10 +2,11 @@
 // scripts swap or delete this folder (ADR 34).
 //
 //     DATA-DIR/member/
-//       node/           the identity, the log and the snapshots; with --wal-dir, it is WAL-DIR/node
+//       node/           the identity, the log, the snapshots and the markers (markers.h); with
+//                       --wal-dir, it is WAL-DIR/node
 //       store/          the keys, and the file `origin`, which names the log that has written them
 //       snap/db         a short text with which etcd fails to start (tools/migrate/directory.h)
-//       name, removed   and other small files that server_config.h reads and writes
+//       name            and other small files that server_config.h reads and writes
 #pragma once
 
 #include <string>

@@ -13,7 +13,6 @@
 #include "server/cluster/member_id.h"
 #include "server/cluster/membership_rules.h"
 #include "server/config/flag_readers.h"
-#include "server/config/split_markers.h"
 #include "server/services/services.h"
 #include "wal/data_directory.h"
 
@@ -127,9 +126,11 @@ Result<void> resolve_members(const ServeOptions& options, ServerConfig& config) 
     return resolve_new_cluster(*members, options, config);
   }
   config.joins = true;
-  for (auto& [name, urls] : *members) {
+  for (const auto& [name, urls] : *members) {
     if (name != options.name) {
-      config.others.push_back(std::move(urls));
+      auto addresses = addresses_of("--initial-cluster", urls);
+      QUORATE_RETURN_IF_ERROR(addresses);
+      config.others[name] = std::move(*addresses);
     }
   }
   return {};
@@ -251,11 +252,6 @@ Result<void> resolve_directories(const ServeOptions& options, env::Env& env, Ser
   return check_owner(options, env.files());
 }
 
-// Returns the path of the file that prevents a removed member from starting again.
-std::string removal_marker_path(const ServeOptions& options) {
-  return env::join(member_folder(options.data_dir), "removed");
-}
-
 Result<void> check_restore_is_complete(const ServeOptions& options, env::Files& files) {
   if (!files.exists(env::join(member_folder(options.data_dir), kRestoringFolder))) {
     return {};
@@ -265,29 +261,6 @@ Result<void> check_restore_is_complete(const ServeOptions& options, env::Files& 
                   "interrupted, run `quorate snapshot restore` again",
                   options.data_dir));
 }
-
-Result<void> check_removal(const ServeOptions& options, env::Files& files) {
-  if (!files.exists(removal_marker_path(options))) {
-    return {};
-  }
-  return invalid(fmt::format(
-      "--data-dir: the member of {} has been permanently removed from the cluster. To take part "
-      "again, add it anew (etcdctl member add), and start it with --initial-cluster-state=existing "
-      "and an empty folder; this folder may be deleted",
-      options.data_dir));
-}
-
-}  // namespace
-
-Result<void> store_removal_marker(const ServeOptions& options, const ServerConfig& config,
-                                  env::Env& env) {
-  return env::replace(
-      env.files(), removal_marker_path(options),
-      fmt::format("member {} was removed from cluster {}\n", hex_of_number(config.self.value()),
-                  hex_of_number(config.cluster.value())));
-}
-
-namespace {
 
 // Returns the request for a self-signed certificate that is valid for the hosts of these URLs.
 tls::CertificateRequest request_certificate(const ServeOptions& options,
@@ -563,7 +536,6 @@ Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& e
   ServerConfig config;
   QUORATE_RETURN_IF_ERROR(check_hash_functions());
   QUORATE_RETURN_IF_ERROR(load_root_password(options, env.files(), config));
-  QUORATE_RETURN_IF_ERROR(check_removal(options, env.files()));
   QUORATE_RETURN_IF_ERROR(check_restore_is_complete(options, env.files()));
   const auto planned = resolve_members(options, config);
   const std::pair founder{config.cluster, config.self};
@@ -572,7 +544,6 @@ Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& e
   if (options.self_heal && founder != std::pair{config.cluster, config.self}) {
     config.joins = true;
   }
-  QUORATE_RETURN_IF_ERROR(SplitMarkers(env.files(), config.node_directory).check_stop());
   // After the first start, errors in --initial-cluster are ignored: the members may have changed
   // since then.
   if (!planned && config.is_first_start) {

@@ -35,9 +35,9 @@ struct ServerConfig {
   std::string store_directory;
   bool is_first_start = false;  // there is no log yet
   bool joins = false;           // --initial-cluster-state=existing
-  // The peer URLs of each other member in --initial-cluster. A member that joins requests its
-  // identity from them (membership_checks.h).
-  std::vector<std::vector<std::string>> others;
+  // The addresses of each other member in --initial-cluster, by its name. A member that joins
+  // requests its identity from them (member/start_rules.h).
+  std::map<std::string, std::vector<env::Address>> others;
   std::vector<env::Address> advertised;    // under which other members reach this one
   std::vector<env::Address> listen_peers;  // at least one
   std::vector<ListenUrl> listen_clients;
@@ -89,11 +89,6 @@ Result<void> create_data_directory(const ServeOptions& options, const ServerConf
 // member is started with this directory.
 Result<void> store_member_name(const std::string& data_dir, const std::string& name,
                                env::Files& files);
-
-// Records in the data directory that its member was removed from the cluster. make_server_config()
-// fails from then on.
-Result<void> store_removal_marker(const ServeOptions& options, const ServerConfig& config,
-                                  env::Env& env);
 
 // Returns whether the member takes regular snapshots. A snapshot consists of hard links to the
 // store's files. With --wal-dir, snapshots are on another disk, so each would need a copy of the

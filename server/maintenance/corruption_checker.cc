@@ -1,5 +1,6 @@
 #include "server/maintenance/corruption_checker.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -33,10 +34,11 @@ void hash(Backend& backend, env::Worker& worker, std::int64_t revision,
       callback({});
       return;
     }
+    const bool is_copy = !store->copied_at().empty();
     const kv::StoreRefusal refusal = store->check_hashable(revision);
     if (refusal != kv::StoreRefusal::kNone) {
       const bool is_behind = refusal == kv::StoreRefusal::kFutureRevision;
-      callback({is_behind ? store->keys().revision() : 0});
+      callback({.revision = is_behind ? store->keys().revision() : 0, .is_copy = is_copy});
       return;
     }
     auto snapshot = store->view();
@@ -44,12 +46,12 @@ void hash(Backend& backend, env::Worker& worker, std::int64_t revision,
       callback({});
       return;
     }
-    worker.run([&backend, &worker, revision, callback, view = std::move(*snapshot)] {
+    worker.run([&backend, &worker, revision, callback, is_copy, view = std::move(*snapshot)] {
       const std::int64_t at = revision > 0 ? revision : view.revision;
       const Instant begun = worker.now();
       const auto hash = kv::hash_at(view, at, worker.ending());
       backend.stats().worked(MachineWork::kHash, worker.now() - begun);
-      callback(hash ? KeyHash{at, view.compacted, hash.value()} : KeyHash{});
+      callback(hash ? KeyHash{at, view.compacted, hash.value(), is_copy} : KeyHash{});
     });
   });
 }
@@ -64,32 +66,40 @@ struct SharedComparison {
   KeyComparison comparison QUORATE_GUARDED_BY(mutex);
 };
 
+// Returns whether the voters that have not reported the member's hash are a majority.
+bool lacks_support(NodeId member, const MemberHashes& hashes, const std::vector<NodeId>& voters) {
+  const auto others = std::ranges::count_if(voters, [&](NodeId voter) {
+    return !hashes.contains(voter) || hashes.at(voter).hash != hashes.at(member).hash;
+  });
+  return 2 * others > std::ssize(voters);
+}
+
 void request_hashes(Backend& backend, const KeyHash& ours, const std::vector<NodeId>& others,
                     const Configuration& configuration, const OnAnswer& on_answer) {
   const NodeId self = backend.self();
-  const auto shared =
-      std::make_shared<SharedComparison>(KeyComparison{.different = {},
-                                                       .pending = others.size(),
-                                                       .revision = ours.revision,
-                                                       .hashes = {{self, ours.hash}}});
+  const auto shared = std::make_shared<SharedComparison>(
+      KeyComparison{.revision = ours.revision,
+                    .hashes = {{self, {ours.hash, ours.is_copy}}},
+                    .pending = others.size()});
   for (const NodeId other : others) {
     backend.peers().ask(
         other, KeyHashRequest{ours.revision}, [=](const Outcome& outcome, const KeyHash& theirs) {
           const MutexLock lock{shared->mutex};
           KeyComparison& comparison = shared->comparison;
-          const bool is_different = outcome.done() && differ(ours, theirs);
           --comparison.pending;
-          if (is_different) {
-            comparison.different.push_back(other);
+          if (outcome.done() && differ(ours, theirs)) {
+            comparison.has_difference = true;
             // A member with a lower revision has no hash, so the revision stands for it.
-            comparison.hashes[other] =
-                theirs.hash + static_cast<std::uint64_t>(ours.revision - theirs.revision);
+            const auto lag = static_cast<std::uint64_t>(ours.revision - theirs.revision);
+            comparison.hashes[other] = {theirs.hash + lag, theirs.is_copy};
           } else if (outcome.done() && theirs.revision == ours.revision &&
                      theirs.compacted == ours.compacted) {
-            ++comparison.same;
-            comparison.hashes[other] = theirs.hash;
+            comparison.hashes[other] = {theirs.hash, theirs.is_copy};
           }
           comparison.verdict = judge(self, comparison.hashes, configuration);
+          comparison.is_verdict_open = comparison.pending > 0 &&
+                                       comparison.verdict != Verdict::kOutvoted &&
+                                       lacks_support(self, comparison.hashes, configuration.voters);
           on_answer(comparison);
         });
   }
@@ -106,7 +116,7 @@ void compare_keys(Backend& backend, env::Worker& worker, const OnAnswer& on_answ
           status ? status.value().configuration.members() : std::vector<NodeId>{};
       std::erase(others, backend.self());
       if (others.empty()) {
-        on_answer({.different = {}, .is_alone = status.has_value()});
+        on_answer({});
         return;
       }
       request_hashes(backend, ours, others, status->configuration, on_answer);
@@ -120,9 +130,7 @@ void compare_with_members(Backend& backend, env::Worker& worker,
                           std::function<void(const KeyComparison&)> done) {
   const auto once = std::make_shared<decltype(done)>(std::move(done));
   compare_keys(backend, worker, [once](const KeyComparison& so_far) {
-    const bool is_decided = so_far.same >= so_far.different.size() + so_far.pending ||
-                            so_far.different.size() > so_far.same + so_far.pending;
-    if (is_decided && *once) {
+    if (!so_far.is_verdict_open && *once) {
       std::exchange(*once, nullptr)(so_far);
     }
   });
@@ -158,7 +166,7 @@ void CorruptionChecker::compare() {
   const auto round = std::make_shared<const RunningComparison>();
   running_ = round;
   compare_keys(backend_, worker_, [this, round](const KeyComparison& so_far) {
-    if (so_far.pending == 0 && !so_far.different.empty()) {
+    if (so_far.pending == 0 && so_far.has_difference) {
       loop_.post([this, so_far] { on_difference_(so_far); });
     }
   });

@@ -20,24 +20,17 @@
 
 namespace quorate::server {
 
-// The answers to a comparison of this member's keys with those of the other members. A member that
-// answers without a comparable hash is counted neither in `same` nor in `different`.
+// The answers to a comparison of this member's keys with those of the other members.
 struct KeyComparison {
-  std::size_t same = 0;
-  std::vector<NodeId> different;
-  std::size_t pending = 0;  // the members that have not answered yet
-  bool is_alone = false;    // the cluster has no other member
   std::int64_t revision = 0;
-  MemberHashes hashes = {};           // of this member, and of those in `same` and `different`
+  MemberHashes hashes;  // of this member, and of those that have answered with a comparable hash
   Verdict verdict = Verdict::kEqual;  // what `hashes` mean for this member
-
-  // Returns whether more members have different keys than the same keys. Then this member is
-  // probably corrupt.
-  [[nodiscard]] bool is_outvoted() const { return different.size() > same; }
+  bool has_difference = false;
+  std::size_t pending = 0;       // the members that have not answered yet
+  bool is_verdict_open = false;  // their answers can still outvote this member
 };
 // Compares this member's keys with those of the other members, and calls `done` once, on any
-// thread. It does not wait for the remaining members if the answers so far already decide whether
-// this member is corrupt.
+// thread. It waits for further answers only while they can outvote this member.
 void compare_with_members(Backend& backend, env::Worker& worker,
                           std::function<void(const KeyComparison&)> done);
 
@@ -48,11 +41,13 @@ struct KeyHash {
   std::int64_t revision = 0;
   std::int64_t compacted = 0;
   std::uint64_t hash = 0;
+  bool is_copy = false;  // see Store::copied_at()
 };
 inline void layout(auto& io, Is<KeyHash> auto& v) {
   io("revision", v.revision);
   io("compacted", v.compacted);
   io("hash", v.hash);
+  io("is_copy", v.is_copy);
 }
 // Requests the hash of another member's keys (peer_requests.h). Computing it can take minutes.
 struct KeyHashRequest {

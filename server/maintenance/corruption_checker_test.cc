@@ -49,8 +49,9 @@ class CorruptionCheckerTest : public ServiceTest {
   env::Executor loop{env, "loop"};
   std::vector<NodeId> reported;
   CorruptionChecker checker{loop, backend, worker, hours{1}, [this](const KeyComparison& result) {
-                              EXPECT_NE(result.hashes.at(kOther), result.hashes.at(backend.self()));
-                              reported = result.different;
+                              EXPECT_NE(result.hashes.at(kOther).hash,
+                                        result.hashes.at(backend.self()).hash);
+                              reported.push_back(kOther);
                             }};
 };
 
@@ -82,7 +83,7 @@ TEST_F(CorruptionCheckerTest, AMemberThatIsAheadOfTheLeaderHasOtherKeys) {
   const auto differs = [this] {
     bool differs = false;
     compare_with_members(backend, worker, [&differs](const KeyComparison& result) {
-      differs = result.is_outvoted();
+      differs = result.has_difference;
     });
     return differs;
   };
@@ -113,8 +114,8 @@ TEST_F(CorruptionCheckerTest, AMemberMayStartIfOneOfTwoOthersHasTheSameKeys) {
   EXPECT_THAT(results, IsEmpty());
   answers[1](hash_of(backend));
   ASSERT_EQ(results.size(), 1U);
-  EXPECT_EQ(results[0].different.size(), 1U);
-  EXPECT_FALSE(results[0].is_outvoted());
+  EXPECT_TRUE(results[0].has_difference);
+  EXPECT_EQ(results[0].verdict, Verdict::kEqual);
 }
 
 TEST_F(CorruptionCheckerTest, NoComparisonStartsWhileOneIsRunning) {

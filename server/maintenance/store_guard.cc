@@ -13,11 +13,12 @@ namespace {
 
 struct ScannedMember {
   NodeId member;
-  std::uint64_t hash = 0;
+  MemberHash reported;
 };
 void layout(auto& io, Is<ScannedMember> auto& v) {
   io("member", v.member);
-  io("hash", v.hash);
+  io("hash", v.reported.hash);
+  io("is_copy", v.reported.is_copy);
 }
 // Tells another member the hashes that the leader has collected (corruption_checker.h).
 struct ScanResult {
@@ -37,37 +38,63 @@ bool is_majority(std::size_t count, const std::vector<NodeId>& voters) {
   return count > voters.size() / 2;
 }
 
-Verdict judge_by(std::uint64_t own, const MemberHashes& hashes, const std::vector<NodeId>& voters) {
-  std::map<std::uint64_t, std::size_t> votes{{own, 0}};
+// The answers of some voters, compared with one member's hash.
+struct Tally {
+  std::map<std::uint64_t, std::size_t> votes;  // for each hash, the voters that are no copies
   std::size_t silent = 0;
+  bool has_difference = false;
+};
+
+Tally count_votes(std::uint64_t own, const MemberHashes& hashes,
+                  const std::vector<NodeId>& voters) {
+  Tally tally{{{own, 0}}};
   for (const NodeId voter : voters) {
-    if (const auto found = hashes.find(voter); found != hashes.end()) {
-      ++votes[found->second];
-    } else {
-      ++silent;
+    const auto found = hashes.find(voter);
+    if (found == hashes.end()) {
+      ++tally.silent;
+      continue;
     }
+    const auto [hash, is_copy] = found->second;
+    tally.has_difference = tally.has_difference || hash != own;
+    tally.votes[hash] += is_copy ? 0 : 1;
   }
-  if (votes.size() == 1) {
+  return tally;
+}
+
+Verdict judge_by(std::uint64_t own, const MemberHashes& hashes, const std::vector<NodeId>& voters) {
+  const Tally tally = count_votes(own, hashes, voters);
+  if (!tally.has_difference) {
     return Verdict::kEqual;
   }
   const auto [hash, count] =
-      *std::ranges::max_element(votes, {}, [](const auto& each) { return each.second; });
+      *std::ranges::max_element(tally.votes, {}, [](const auto& each) { return each.second; });
   if (is_majority(count, voters)) {
     return hash == own ? Verdict::kEqual : Verdict::kOutvoted;
   }
-  return is_majority(count + silent, voters) ? Verdict::kUndecided : Verdict::kNoMajority;
+  return is_majority(count + tally.silent, voters) ? Verdict::kUndecided : Verdict::kNoMajority;
 }
 
 }  // namespace
 
 Verdict judge(NodeId member, const MemberHashes& hashes, const Configuration& configuration) {
   QUORATE_ASSERT(hashes.contains(member));
-  const std::uint64_t own = hashes.at(member);
+  const std::uint64_t own = hashes.at(member).hash;
   const Verdict verdict = judge_by(own, hashes, configuration.voters);
   if (configuration.joint() && judge_by(own, hashes, configuration.old_voters) != verdict) {
     return Verdict::kUndecided;
   }
   return verdict;
+}
+
+bool is_confirmed(NodeId member, const MemberHashes& hashes, const Configuration& configuration) {
+  QUORATE_ASSERT(hashes.contains(member));
+  if (configuration.voters.empty() || configuration.joint()) {
+    return false;
+  }
+  const std::uint64_t own = hashes.at(member).hash;
+  const Tally tally = count_votes(own, hashes, configuration.voters);
+  return (tally.silent == 0 && !tally.has_difference) ||
+         is_majority(tally.votes.at(own), configuration.voters);
 }
 
 std::string describe_outvoted(const std::string& state) {
@@ -83,7 +110,7 @@ void StoreGuard::start() {
       [this](NodeId /*from*/, const ScanResult& scan, const auto& respond) {
         MemberHashes hashes;
         for (const ScannedMember& each : scan.members) {
-          hashes[each.member] = each.hash;
+          hashes[each.member] = each.reported;
         }
         if (hashes.contains(backend_.self())) {
           act(hashes, fmt::format("revision {}", scan.revision));
@@ -114,8 +141,11 @@ void StoreGuard::read_report(Freshness freshness, OnReport done) {
       done(std::nullopt);
       return;
     }
-    StoreReport report{store->digests().all(), backend.stats().store_is_damaged(),
-                       backend.has_caught_up()};
+    StoreReport report{.digests = store->digests().all(),
+                       .is_copy = !store->copied_at().empty(),
+                       .is_damaged = backend.stats().store_is_damaged(),
+                       .is_intact = backend.stats().store_is_intact(),
+                       .has_caught_up = backend.has_caught_up()};
     // After a start or a snapshot, an idle member knows only its current digest.
     if (const auto at = decode_applied_state(store->position())) {
       report.digests.push_back({at->last.index, store->hash()});
@@ -174,11 +204,17 @@ void StoreGuard::compare_digests() {
   std::map<Index, MemberHashes> positions;
   for (const auto& [member, report] : reports_) {
     for (const kv::DigestAt& each : report.digests) {
-      positions[each.index][member] = each.digest;
+      positions[each.index][member] = {each.digest, report.is_copy};
     }
   }
   const NodeId self = backend_.self();
   std::erase_if(positions, [self](const auto& each) { return !each.second.contains(self); });
+  const auto confirmed = std::ranges::find_if(positions, [&](const auto& each) {
+    return each.second.at(self).is_copy && is_confirmed(self, each.second, configuration_);
+  });
+  if (confirmed != positions.end()) {
+    confirm_copy(confirmed->first);
+  }
   const auto worst = std::ranges::max_element(
       positions, {}, [&](const auto& each) { return judge(self, each.second, configuration_); });
   if (worst == positions.end()) {
@@ -192,6 +228,21 @@ void StoreGuard::compare_digests() {
   }
 }
 
+// The store may have installed a later snapshot since its report. If the write fails, the store
+// fails the next command, too.
+void StoreGuard::confirm_copy(Index confirmed) {
+  backend_.read_store(Freshness::kImmediate,
+                      [confirmed](const rpc::Status& status, kv::Store* store) {
+                        if (!status.ok() || store->copied_at().empty()) {
+                          return;
+                        }
+                        const auto copied = decode_applied_state(store->copied_at());
+                        if (copied && copied->last.index <= confirmed) {
+                          static_cast<void>(store->confirm_copy());
+                        }
+                      });
+}
+
 // `state` says what the members have hashed, such as `revision 7`.
 void StoreGuard::act(const MemberHashes& hashes, const std::string& state) {
   loop_.assert_on_loop();
@@ -199,12 +250,12 @@ void StoreGuard::act(const MemberHashes& hashes, const std::string& state) {
   const Verdict verdict = judge(self, hashes, configuration_);
   backend_.stats().set_store_differs(verdict != Verdict::kEqual);
   if (verdict == Verdict::kOutvoted) {
-    callbacks_.reject_store(describe_outvoted(state));
+    callbacks_.on_outvoted(describe_outvoted(state));
     return;
   }
   std::vector<NodeId> others;
-  for (const auto& [member, hash] : hashes) {
-    if (hash != hashes.at(self) && configuration_.is_voter(member)) {
+  for (const auto& [member, reported] : hashes) {
+    if (reported.hash != hashes.at(self).hash && configuration_.is_voter(member)) {
       others.push_back(member);
     }
   }
@@ -230,18 +281,31 @@ void StoreGuard::raise_alarms(std::vector<NodeId> members) {
 }
 
 // Checksums keep a damaged store from giving wrong answers, so it may serve while it is needed. But
-// it cannot send a snapshot, so it should not lead.
+// it cannot send a snapshot, so it should not lead. If the intact stores alone are no majority, the
+// damaged voters take turns, in the order of their ids.
 void StoreGuard::handle_damage() {
-  std::vector<NodeId> healthy;
+  const NodeId self = backend_.self();
+  std::size_t running = 0;
+  std::vector<NodeId> intact;
+  bool is_first = true;
   for (const auto& [member, report] : reports_) {
-    if (member != backend_.self() && report.has_caught_up && !report.is_damaged) {
-      healthy.push_back(member);
+    if (member != self && report.has_caught_up) {
+      ++running;
+      is_first = is_first && !(report.is_damaged && member < self);
+      if (report.is_intact) {
+        intact.push_back(member);
+      }
     }
   }
-  if (!configuration_.joint() && is_majority(healthy.size(), configuration_.voters)) {
-    callbacks_.reject_store("A table of the store is damaged.");
-  } else if (!healthy.empty() && backend_.leader() == backend_.self()) {
-    backend_.transfer(healthy.front(), [](const Outcome& /*outcome*/) {});
+  if (intact.empty()) {
+    return;
+  }
+  if (backend_.leader() == self) {
+    backend_.transfer(intact.front(), [](const Outcome& /*outcome*/) {});
+  }
+  const std::size_t remaining = is_first ? running : intact.size();
+  if (!configuration_.joint() && is_majority(remaining, configuration_.voters)) {
+    callbacks_.on_turn_to_repair();
   }
 }
 

@@ -5,11 +5,15 @@
 // own at the same log positions. This reads nothing from the disk, and writes nothing to the log.
 //
 //     finding                                       action
-//     a majority agrees on another digest           this member rejects its store (ADR 32)
+//     a majority agrees on another digest           this member is outvoted, and replaces its store
 //     the voters differ so that no majority agrees  the leader raises the alarm CORRUPT
 //     voters differ, and silent ones would decide   a log line and a metric
-//     a damaged table, and a healthy majority       this member rejects its store
-//     a damaged table, and the member is needed     it serves what it can read, but does not lead
+//     damage, and another store is intact           this member replaces its store when the others
+//                                                   are a majority without it
+//     damage, and no other store is intact          this member serves what it can read
+//
+// A store that was installed from a snapshot repeats the errors of its source. So it counts for no
+// majority until the other voters have confirmed its digest (ADR 32).
 #pragma once
 
 #include <cstdint>
@@ -35,8 +39,12 @@ inline void layout(auto& io, Is<DigestAt> auto& v) {
 
 namespace quorate::server {
 
+struct MemberHash {
+  std::uint64_t hash = 0;
+  bool is_copy = false;  // see Store::copied_at()
+};
 // The hashes that members have reported for the same state.
-using MemberHashes = std::map<NodeId, std::uint64_t>;
+using MemberHashes = std::map<NodeId, MemberHash>;
 
 // What a comparison means for one member. Later values are more serious.
 enum class Verdict : std::uint8_t {
@@ -45,20 +53,26 @@ enum class Verdict : std::uint8_t {
   kNoMajority,  // no hash can reach a majority
   kOutvoted,    // a majority of the voters has the same other hash
 };
-// Requires: `hashes` contains `member`.
+// Both functions require that `hashes` contains `member`.
 Verdict judge(NodeId member, const MemberHashes& hashes, const Configuration& configuration);
+// Returns whether all voters have the member's hash, or a majority of them that are no copies.
+bool is_confirmed(NodeId member, const MemberHashes& hashes, const Configuration& configuration);
 
 // Returns the sentence that explains kOutvoted. `state` is for example `revision 7`.
 std::string describe_outvoted(const std::string& state);
 
 struct StoreReport {
   std::vector<kv::DigestAt> digests;
+  bool is_copy = false;
   bool is_damaged = false;
+  bool is_intact = false;  // also false during a read error, which is no damage yet
   bool has_caught_up = false;
 };
 inline void layout(auto& io, Is<StoreReport> auto& v) {
   io("digests", v.digests);
+  io("is_copy", v.is_copy);
   io("is_damaged", v.is_damaged);
+  io("is_intact", v.is_intact);
   io("has_caught_up", v.has_caught_up);
 }
 // Requests the report of another member (peer_requests.h).
@@ -74,9 +88,10 @@ class StoreGuard {
  public:
   // The event loop calls these functions.
   struct Callbacks {
-    // Reports that this member must not use its store again, and that a healthy majority has the
-    // data. `why` is a sentence.
-    std::function<void(const std::string& why)> reject_store = [](const std::string&) {};
+    // Reports that this member must not use its store again. `why` is a sentence.
+    std::function<void(const std::string& why)> on_outvoted = [](const std::string&) {};
+    // Reports, once a second, that this member can leave the cluster to replace its damaged store.
+    std::function<void()> on_turn_to_repair = [] {};
     // Reports a difference from another voter for which this member keeps its store.
     std::function<void(Verdict, NodeId other)> on_difference = [](Verdict, NodeId) {};
   };
@@ -102,6 +117,7 @@ class StoreGuard {
   void request_reports(Freshness freshness);
   void on_report(NodeId member, const std::optional<StoreReport>& report);
   void compare_digests();
+  void confirm_copy(Index confirmed);
   void act(const MemberHashes& hashes, const std::string& state);
   void handle_damage();
   void raise_alarms(std::vector<NodeId> members);

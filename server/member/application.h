@@ -1,6 +1,6 @@
 // With --self-heal, a member with an empty data directory applies for a place in its cluster. It
 // sends its application to the other members as the data of a discovery request, and repeats this
-// until their reports permit a start. ADR 31 explains why these rules are safe.
+// until their reports permit a start. ADR 31 explains why this is safe.
 #pragma once
 
 #include <cstdint>
@@ -8,11 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "base/result.h"
 #include "quorate/types.h"
-#include "runtime/peers/discovery.h"
 #include "server/config/serve_options.h"
-#include "server/config/server_config.h"
 
 namespace quorate::server {
 
@@ -29,11 +26,5 @@ std::string encode(const Application& application);
 std::optional<Application> decode_application(const std::string& data);
 // Returns the hash of --initial-cluster-token.
 std::uint64_t token_hash_of(const ServeOptions& options);
-
-// Returns the configuration with which an applicant may start now: as the member `id` if the
-// cluster has admitted it, or else as a founder. The error says what the applicant waits for.
-// `planned` is the configuration according to the flags.
-Result<ServerConfig> decide_start(const ServerConfig& planned, NodeId id,
-                                  const std::vector<DiscoveryAnswer>& answers);
 
 }  // namespace quorate::server

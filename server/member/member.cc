@@ -2,11 +2,11 @@
 
 #include <fmt/format.h>
 
+#include "runtime/repair/force_new_cluster.h"
 #include "server/member/call_trace.h"
 #include "server/member/publishing.h"
 #include "server/member/repair_history.h"
 #include "server/member/root_password.h"
-#include "server/member/store_repair.h"
 
 namespace quorate::web {
 std::string_view console_page();  // quorate_embed() in CMakeLists.txt defines it
@@ -19,7 +19,7 @@ namespace {
 // which contains the reason.
 constexpr Duration kExtraDeadline = std::chrono::seconds{1};
 constexpr Duration kCheckInterval = std::chrono::seconds{1};
-constexpr Duration kApplicationInterval = std::chrono::milliseconds{250};
+constexpr Duration kSurveyInterval = std::chrono::milliseconds{250};
 constexpr Duration kGracePeriod = std::chrono::minutes{1};
 // The member reports that its disk hangs if its log makes no progress for this time.
 constexpr Duration kHangTimeout = std::chrono::seconds{4};
@@ -30,19 +30,6 @@ constexpr Duration kKeyCheckTimeout = std::chrono::seconds{30};
 // The member ends if its store does not continue within this time after a full disk has this room.
 constexpr Duration kResumeTimeout = std::chrono::seconds{30};
 constexpr std::uint64_t kRoomToResume = std::uint64_t{64} << 20U;
-
-// A member that could not store its new id must not take the place of the old one. Its volume may
-// only be unmounted.
-Result<void> check_directories_are_writable(const ServeOptions& options, env::Files& files) {
-  for (const std::string& directory : {options.data_dir, options.wal_dir}) {
-    if (!directory.empty()) {
-      const std::string probe = env::join(directory, "write-test");
-      QUORATE_RETURN_IF_ERROR(make_directories(files, probe));
-      QUORATE_RETURN_IF_ERROR(env::remove_all(files, probe));
-    }
-  }
-  return {};
-}
 
 }  // namespace
 
@@ -85,11 +72,13 @@ Member::Member(env::Env& env, Logger& log, MemberHost& host, ServeOptions option
       host_(host),
       options_(std::move(options)),
       config_(std::move(config)),
-      application_timer_([ask = while_running(&Member::ask_for_admission)](Instant) { ask(); }),
+      survey_timer_([ask = while_running(&Member::ask_again)](Instant) { ask(); }),
       check_timer_([check = while_running(&Member::on_check_timer)](Instant) { check(); }),
       key_check_timer_(
           [proceed = while_running(&Member::on_key_check_timeout)](Instant) { proceed(); }),
-      drain_timer_([proceed = on_actor(&Member::hand_over)](Instant) { proceed(); }) {
+      drain_timer_([proceed = on_actor(&Member::hand_over)](Instant) { proceed(); }),
+      survey_(env_, actor_, log_, options_, config_, tls_.peer_layer(),
+              while_running(&Member::on_decision)) {
   std::invoke(while_running(&Member::discover));
 }
 
@@ -102,7 +91,7 @@ Member::~Member() {
     services_->end();
   }
   loop_.end([this] {
-    application_timer_.cancel();
+    survey_timer_.cancel();
     check_timer_.cancel();
     key_check_timer_.cancel();
     drain_timer_.cancel();
@@ -120,51 +109,109 @@ Backend& Member::backend() {
 // ---- Starting
 
 Result<void> Member::discover() {
-  const auto must_force = split_guard_.must_force(options_);
-  QUORATE_RETURN_IF_ERROR(must_force);
-  if (*must_force) {
-    split_guard_.force(while_running(&Member::on_forced));
-    return {};
+  auto local = read_local_state();
+  QUORATE_RETURN_IF_ERROR(local);
+  if (const auto why = local->markers.find(marker::kIgnoreForce); why != local->markers.end()) {
+    if (options_.force_new_cluster) {
+      events_.force_is_ignored(options_, why->second);
+    } else {
+      QUORATE_RETURN_IF_ERROR(remove_marker(env_.files(), config_.node_directory, why->first));
+    }
   }
-  if (options_.self_heal && config_.is_first_start) {
-    QUORATE_RETURN_IF_ERROR(check_ports(config_, env_));
-    QUORATE_RETURN_IF_ERROR(check_directories_are_writable(options_, env_.files()));
-    applicant_ =
-        std::make_unique<Applicant>(env_, actor_, log_, options_, config_, tls_.peer_layer());
-    return ask_for_admission();
+  return survey_.begin(std::move(*local));
+}
+
+Result<LocalState> Member::read_local_state() {
+  env::Files& files = env_.files();
+  LocalState local;
+  auto markers = read_markers(files, config_.node_directory);
+  QUORATE_RETURN_IF_ERROR(markers);
+  local.markers = std::move(*markers);
+  QUORATE_RETURN_IF_ERROR(repair_.inspect(local, runtime_options_of(options_, config_, files).log));
+  if (wants_force(options_, local.markers) && !config_.is_first_start) {
+    const auto configuration = check_has_store(files, config_.node_directory).and_then([&] {
+      return read_configuration(files, config_.node_directory, kStoreGroup);
+    });
+    if (configuration) {
+      local.configuration = *configuration;
+    } else {
+      local.force_obstacle = configuration.error().message;
+    }
   }
-  membership_.check_start(while_running(&Member::on_discovered));
+  return local;
+}
+
+Result<void> Member::ask_again() {
+  survey_.ask();
   return {};
 }
 
-Result<void> Member::ask_for_admission() {
-  return applicant_->ask(while_running(&Member::on_admission_answered));
+Result<void> Member::on_decision(const Decision& decision) {
+  switch (decision.action) {
+    case Decision::Action::kWait:
+      set_timer(survey_timer_, kSurveyInterval);
+      return {};
+    case Decision::Action::kFound:
+    case Decision::Action::kJoin:
+      return begin_as(decision.config.value());
+    case Decision::Action::kResume:
+      if (!decision.reason.empty()) {
+        events_.damaged_store_is_kept(decision.reason);
+      }
+      return state_ == State::kDiscovering ? open() : check_keys_and_serve();
+    case Decision::Action::kRepair:
+      QUORATE_RETURN_IF_ERROR(repair_.set_store_aside());
+      return open();
+    case Decision::Action::kForce:
+      QUORATE_RETURN_IF_ERROR(force_alone());
+      return open();
+    case Decision::Action::kLeave:
+      return on_removed();
+    case Decision::Action::kStop:
+      break;
+  }
+  if (decision.marker) {
+    record(decision.marker->first, decision.marker->second);
+  }
+  return invalid(decision.reason);
 }
 
-Result<void> Member::on_admission_answered(const std::optional<ServerConfig>& config) {
-  if (!config) {
-    set_timer(application_timer_, kApplicationInterval);
-    return {};
-  }
-  if (config->joins) {
-    const auto kind = applicant_->has_predecessor() ? RepairKind::kReplaced : RepairKind::kJoined;
+// Gives a member with an empty data directory its identity.
+Result<void> Member::begin_as(const ServerConfig& config) {
+  QUORATE_ASSERT(state_ == State::kDiscovering && config.is_first_start);
+  config_ = config;
+  if (options_.self_heal && config_.joins) {
+    log_.info("the cluster has admitted this member under a new id, and will send it all data",
+              {{"local-member-id", config_.self}});
+    const auto kind = survey_.has_predecessor() ? RepairKind::kReplaced : RepairKind::kJoined;
     const std::int64_t date = env_.wall_clock().time_since_epoch() / std::chrono::seconds{1};
-    QUORATE_RETURN_IF_ERROR(create_data_directory(options_, *config, env_));
-    QUORATE_RETURN_IF_ERROR(add_to_repair_history(env_.files(), *config, {kind, date, ""}));
+    QUORATE_RETURN_IF_ERROR(create_data_directory(options_, config_, env_));
+    QUORATE_RETURN_IF_ERROR(add_to_repair_history(env_.files(), config_, {kind, date, ""}));
+  } else if (options_.self_heal) {
+    log_.info("no member holds an earlier cluster; this member founds a new one with them");
   }
-  applicant_.reset();  // the runtime needs the peer port
-  return on_discovered(*config);
-}
-
-Result<void> Member::on_discovered(const Result<ServerConfig>& config) {
-  QUORATE_RETURN_IF_ERROR(config);
-  config_ = *config;
   return open();
 }
 
-Result<void> Member::on_forced(const Result<void>& result) {
-  QUORATE_RETURN_IF_ERROR(result);
-  return open();
+// After a crash before the marker is stored, the flag acts again. That is harmless, because the
+// member has not served in between.
+Result<void> Member::force_alone() {
+  QUORATE_ASSERT(state_ == State::kDiscovering && !config_.is_first_start);
+  const auto forced = force_new_cluster(env_.files(), config_.node_directory);
+  if (!forced) {
+    record(marker::kIgnoreForce, "it has failed");
+    return Error{forced.error().code, "--force-new-cluster: " + forced.error().message};
+  }
+  events_.forced(forced->front().before.members().size() - 1);
+  return write_marker(env_.files(), config_.node_directory, marker::kIgnoreForce, "it has acted");
+}
+
+// Writes a marker just before the member stops, so a failure can only be logged.
+void Member::record(const std::string& name, const std::string& text) {
+  if (const auto done = write_marker(env_.files(), config_.node_directory, name, text); !done) {
+    log_.error("the next start will not know why this member has stopped",
+               {{"error", done.error().message}});
+  }
 }
 
 Result<void> Member::open() {
@@ -177,7 +224,6 @@ Result<void> Member::open() {
     grace_ends_at_ = env_.now() + kGracePeriod;
     QUORATE_RETURN_IF_ERROR(create_data_directory(options_, config_, env_));
   }
-  QUORATE_RETURN_IF_ERROR(set_rejected_store_aside(env_.files(), config_, log_));
   RuntimeOptions runtime = runtime_options_of(options_, config_, env_.files());
   host_.adjust(runtime);
   // The log can grow by about four segments and by the entries that it keeps for slow members. The
@@ -187,10 +233,10 @@ Result<void> Member::open() {
   const auto repairs = read_repair_history(env_.files(), config_);
   QUORATE_RETURN_IF_ERROR(repairs);
   backend_->stats().set_repairs(*repairs);
-  backend_->stats().set_store_under_repair(is_store_under_repair(env_.files(), config_));
+  report_store();
   make_services(*trace);
   if (const auto opened = open_runtime(runtime); !opened) {
-    return on_open_failed(opened.error(), runtime.log);
+    return on_open_failed(opened.error());
   }
   QUORATE_RETURN_IF_ERROR(
       record_origin(config_.store_directory, config_.node_directory, env_.files()));
@@ -236,7 +282,8 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
   parts.console = {options_.console ? web::console_page() : "", QUORATE_VERSION};
   parts.write_audit = [this](const auto& record) { host_.audit(record); };
   parts.on_anonymous_refusal = [this] { events_.anonymous_call_refused(); };
-  parts.guard.reject_store = while_running(&Member::on_store_rejected);
+  parts.guard.on_outvoted = while_running(&Member::on_outvoted);
+  parts.guard.on_turn_to_repair = while_running(&Member::on_turn_to_repair);
   parts.guard.on_difference = [this](Verdict verdict, NodeId other) {
     if (verdict == Verdict::kNoMajority) {
       log_.error(
@@ -294,6 +341,7 @@ Result<void> Member::open_runtime(RuntimeOptions options) {
   admissions_ =
       std::make_unique<Admissions>(env_, actor_, log_, options_, *backend_, tls_.peer_layer());
   options.answer_discovery_data = std::bind_front(&Admissions::on_application, admissions_.get());
+  options.is_state_intact = [this] { return backend_->stats().store_is_intact(); };
   options.listening = while_running(&Member::on_listening);
   options.on_refusal = while_running(&Member::on_refusal);
   // The store can call this function while the member's actor still waits in Runtime::open().
@@ -308,14 +356,12 @@ Result<void> Member::open_runtime(RuntimeOptions options) {
       log_.info("the disk of the store has room again");
     }
   };
-  const auto on_damage = [this](const Error& error) {
-    if (backend_->stats().set_store_damaged()) {
-      log_.error("the store is damaged", {{"error", error.message}});
-    }
-  };
-  const MemberHost::StoreSettings store{
-      config_.store_directory,    services_.get(), on_disk_full, on_damage, ending_.get_token(),
-      services_->settings().store};
+  const MemberHost::StoreSettings store{config_.store_directory,
+                                        services_.get(),
+                                        on_disk_full,
+                                        while_running(&Member::on_store_fault),
+                                        ending_.get_token(),
+                                        services_->settings().store};
   const auto make_store = [this, store](GroupId) {
     is_store_opening_ = true;
     return host_.make_store(store);
@@ -331,15 +377,12 @@ Result<void> Member::open_runtime(RuntimeOptions options) {
   return {};
 }
 
-Result<void> Member::on_open_failed(const Error& error, const wal::WalOptions& log_options) {
-  const bool is_damaged = is_store_opening_ && (error.code == ErrorCode::kCorrupt ||
-                                                backend_->stats().store_is_damaged());
-  if (!is_damaged || !has_other_voters(env_.files(), config_, log_options).value_or(false)) {
+Result<void> Member::on_open_failed(const Error& error) {
+  if (!is_store_opening_) {
     return error;
   }
-  log_.error("the store cannot be opened", {{"error", error.message}});
-  return restart_without_store("The store is damaged, and cannot be opened.",
-                               /*is_expendable=*/false);
+  repair_.on_error(error);
+  return on_store_failed(error);
 }
 
 Result<void> Member::on_listening(const Result<env::Address>& address) {
@@ -347,9 +390,8 @@ Result<void> Member::on_listening(const Result<env::Address>& address) {
     return invalid("--listen-peer-urls: " + address.error().message);
   }
   if (!runtime_->groups().empty()) {
-    return check_for_second_cluster();
-  }
-  if (config_.joins) {  // this member was added, so the leader will contact it
+    survey_.continue_with(*backend_);
+  } else if (config_.joins) {  // this member was added, so the leader will contact it
     runtime_->join(kStoreGroup, while_running(&Member::on_group_created));
   } else {
     runtime_->create(kStoreGroup, config_.members, while_running(&Member::on_group_created));
@@ -361,21 +403,12 @@ Result<void> Member::on_group_created(const Outcome& outcome) {
   if (!outcome.done()) {
     return invalid("cannot create or join the cluster: " + describe(outcome));
   }
-  return check_for_second_cluster();
-}
-
-Result<void> Member::check_for_second_cluster() {
-  split_guard_.begin(*backend_, while_running(&Member::on_split_checked));
+  survey_.continue_with(*backend_);
   return {};
 }
 
-// An error can also arrive later, while the member serves.
-Result<void> Member::on_split_checked(const Result<void>& result) {
-  QUORATE_RETURN_IF_ERROR(result);
-  return check_keys_and_serve();
-}
-
 Result<void> Member::check_keys_and_serve() {
+  QUORATE_ASSERT(state_ == State::kOpening);
   if (!options_.initial_corrupt_check) {
     return begin_serving();
   }
@@ -386,13 +419,18 @@ Result<void> Member::check_keys_and_serve() {
   return {};
 }
 
-// If no other member has answered, this member serves nevertheless, and run_checks() repeats the
-// comparison.
+// Unless it is outvoted, this member serves. The StoreGuard handles any other difference.
 Result<void> Member::on_keys_compared(const KeyComparison& comparison) {
   if (comparison.verdict == Verdict::kOutvoted) {
-    return on_store_rejected(describe_outvoted("revision " + std::to_string(comparison.revision)));
+    return on_outvoted(describe_outvoted("revision " + std::to_string(comparison.revision)));
   }
-  QUORATE_RETURN_IF_ERROR(key_check_.evaluate(comparison));
+  if (comparison.has_difference) {
+    log_.error(
+        "InitialCorruptCheck: found data inconsistency with peers, but no majority of the "
+        "voters contradicts this member");
+  } else if (comparison.hashes.size() < 2) {
+    log_.info("InitialCorruptCheck: this member could not compare its keys with any other member");
+  }
   if (state_ == State::kCheckingKeys) {
     return begin_serving();
   }
@@ -460,7 +498,8 @@ Result<void> Member::on_published(const rpc::Status& status) {
   }
   if (status.ok()) {
     enter(State::kServing);
-    finish_repair();
+    repair_.on_caught_up();
+    report_store();
     events_.ready(options_, config_);
     host_.on_ready();
   } else if (!backend_->stats().is_fenced()) {  // otherwise the log already contains the cause
@@ -482,22 +521,16 @@ Result<void> Member::run_checks(const Result<Status>& status) {
   // which has lost entries (rule 12): after a restart, it would vote until a leader notices again
   // that the entries are missing.
   if (status ? status->at.stopped && !backend_->stats().is_fenced() : has_storage_failed_) {
-    if (status && backend_->stats().store_is_damaged() &&
-        status->configuration.voters != std::vector{config_.self}) {
-      return restart_without_store("A command needs a damaged part of the store.",
-                                   /*is_expendable=*/false);
-    }
-    return Error{ErrorCode::kIo,
-                 "this member no longer takes part in its cluster, and stops; the log contains "
-                 "the reason. Start it again"};
+    return on_store_failed(
+        {ErrorCode::kIo,
+         "this member no longer takes part in its cluster, and stops; the log contains the reason. "
+         "Start it again"});
   }
   if (env_.now() >= grace_ends_at_) {
     runtime_log_->end_grace_period();
   }
-  const bool has_leader = backend_->leader() != kNoNode;
-  if (has_leader && key_check_.take_retry()) {
-    services_->compare_with_members(while_running(&Member::on_keys_compared));
-  }
+  repair_.retry_read();
+  report_store();
   publish();
   measure_resources();
   QUORATE_RETURN_IF_ERROR(check_store_resumes());
@@ -507,8 +540,7 @@ Result<void> Member::run_checks(const Result<Status>& status) {
   if (status) {
     check_log_progress(status->at);
     loop_.post([this, members = status->configuration] { services_->check_store(members); });
-    membership_.check_membership(*status, has_leader,
-                                 while_running(&Member::on_membership_checked));
+    survey_.check_leader(*status, backend_->leader() != kNoNode);
   }
   set_timer(check_timer_, kCheckInterval);
   return {};
@@ -544,14 +576,6 @@ void Member::measure_resources() {
   });
 }
 
-Result<void> Member::on_membership_checked(const Result<Membership>& membership) {
-  QUORATE_RETURN_IF_ERROR(membership);
-  if (*membership == Membership::kRemoved) {
-    return on_removed();
-  }
-  return {};
-}
-
 Result<void> Member::on_runtime_event(const NodeEvent& event) {
   if (event.kind == NodeEvent::Kind::kFenced) {
     loop_.post([this] { services_->stop(); });  // clients move their watches to other members
@@ -564,7 +588,7 @@ Result<void> Member::on_runtime_event(const NodeEvent& event) {
 }
 
 Result<void> Member::on_refusal(const env::Address& address) {
-  split_guard_.on_refusal(address);
+  survey_.on_refusal(address);
   return {};
 }
 
@@ -600,47 +624,86 @@ void Member::transfer_leadership() {
 
 Result<void> Member::on_removed() {
   log_.error(
-      "the member has been permanently removed from the cluster; the data-dir used by this member "
-      "must be removed");
-  if (const auto stored = store_removal_marker(options_, config_, env_); !stored) {
-    log_.error("cannot record the removal in the data directory",
-               {{"error", stored.error().message}});
-  }
+      "the member has been permanently removed from the cluster; keep its data directory until you "
+      "are sure that the cluster has all of its data");
+  record(marker::kRemoved, fmt::format("member {:x} was removed from cluster {:x}\n",
+                                       config_.self.value(), config_.cluster.value()));
   drain();
   return {};
 }
 
 // ---- Repairing the store
 
-// A healthy majority has the data. The old store is still kept, unless the copy needs its room.
-Result<void> Member::on_store_rejected(const std::string& why) {
-  return restart_without_store(why, /*is_expendable=*/backend_->stats().values().disk_is_low);
+void Member::report_store() {
+  ServerStats& stats = backend_->stats();
+  stats.set_store_health(repair_.health());
+  stats.set_store_under_repair(repair_.is_under_repair());
+  stats.set_outvoted_stores(repair_.outvoted_stores());
 }
 
-// If the rejection cannot be written, the member ends, and finds the problem again at its next
-// start.
-Result<void> Member::restart_without_store(const std::string& why, bool is_expendable) {
-  log_.error("this member rejects its store, and restarts to fetch a new one", {{"reason", why}});
-  const std::int64_t date = env_.wall_clock().time_since_epoch() / std::chrono::seconds{1};
-  QUORATE_RETURN_IF_ERROR(
-      reject_store(env_.files(), config_, {RepairKind::kStore, date, why}, is_expendable));
-  host_.will_restart();
-  drain();
+Result<void> Member::on_store_fault(const Error& error) {
+  repair_.on_error(error);
+  report_store();
   return {};
 }
 
-// Requires: this member has published itself, so its store has applied the log of a majority.
-void Member::finish_repair() {
-  if (!is_store_under_repair(env_.files(), config_)) {
-    return;
+// Handles a store that cannot be opened, or cannot apply a command. New damage leads to one
+// restart, which decides about a repair. In all other cases, the process ends with `error`.
+Result<void> Member::on_store_failed(const Error& error) {
+  if (repair_.has_new_damage()) {
+    return restart_for_repair();
   }
-  backend_->stats().set_store_under_repair(false);
-  if (const auto deleted = finish_store_repair(env_.files(), config_); deleted) {
-    log_.info("the store is repaired, and the old one is deleted");
-  } else {
-    log_.warn("the store is repaired, but the old one is kept until the next start",
-              {{"error", deleted.error().message}});
+  static_cast<void>(repair_.record_fault());  // otherwise, the next start finds the fault again
+  if (repair_.health() != StoreHealth::kDamaged) {
+    return error;
   }
+  return Error{
+      error.code,
+      error.message +
+          ". The store is damaged, and all its files are kept; see \"The store of a member "
+          "is damaged\" in docs/server/troubleshooting.md"};
+}
+
+// A member that cannot replace its store keeps serving what it can read.
+Result<void> Member::on_turn_to_repair() {
+  if (repair_.health() != StoreHealth::kDamaged) {  // the disk has just recovered
+    return {};
+  }
+  const Result<void> possible = repair_.check_can_set_aside();
+  if (possible) {
+    return restart_for_repair();
+  }
+  if (!std::exchange(has_logged_kept_store_, true)) {
+    events_.damaged_store_is_kept(possible.error().message);
+  }
+  return {};
+}
+
+// The store may be the right one after all. So it is flushed, and is then complete without the log.
+Result<void> Member::on_outvoted(const std::string& why) {
+  log_.error("this member is outvoted", {{"reason", why}});
+  backend_->read_store(Freshness::kImmediate,
+                       [why, done = while_running(&Member::on_outvoted_store_flushed)](
+                           const rpc::Status& status, kv::Store* store) {
+                         done(why, status.ok() ? store->flush() : invalid(status.message));
+                       });
+  return {};
+}
+
+Result<void> Member::on_outvoted_store_flushed(const std::string& why,
+                                               const Result<void>& flushed) {
+  QUORATE_RETURN_IF_ERROR(flushed);
+  repair_.on_outvoted(why);
+  return restart_for_repair();
+}
+
+// If the fault cannot be recorded, the process ends, and finds it again after its next start.
+Result<void> Member::restart_for_repair() {
+  QUORATE_RETURN_IF_ERROR(repair_.record_fault());
+  log_.warn("this member restarts to repair its store");
+  host_.will_restart();
+  drain();
+  return {};
 }
 
 // ---- Stopping

@@ -12,7 +12,7 @@
 //                                                                 v
 //                          stopped <- closing <- handing over <- draining
 //
-// A member that rejects its store also stops. The next one continues the repair (store_repair.h).
+// A member that must replace its store also stops. The next one repairs it (store_repair.h).
 #pragma once
 
 #include <atomic>
@@ -30,15 +30,13 @@
 #include "server/config/server_config.h"
 #include "server/log/logger.h"
 #include "server/member/admissions.h"
-#include "server/member/applicant.h"
 #include "server/member/event_log.h"
-#include "server/member/key_check.h"
 #include "server/member/member_host.h"
 #include "server/member/member_tls.h"
-#include "server/member/membership_checks.h"
+#include "server/member/peer_survey.h"
 #include "server/member/runtime_log.h"
-#include "server/member/split_guard.h"
 #include "server/member/store_log.h"
+#include "server/member/store_repair.h"
 #include "server/services/services.h"
 
 namespace quorate::server {
@@ -85,19 +83,19 @@ class Member {
 
   // ---- Starting, in this order
   Result<void> discover();
-  Result<void> ask_for_admission();
-  Result<void> on_admission_answered(const std::optional<ServerConfig>& config);
-  Result<void> on_discovered(const Result<ServerConfig>& config);
-  Result<void> on_forced(const Result<void>& result);
+  Result<LocalState> read_local_state();
+  Result<void> ask_again();
+  Result<void> on_decision(const Decision& decision);
+  Result<void> begin_as(const ServerConfig& config);
+  Result<void> force_alone();
+  void record(const std::string& name, const std::string& text);
   Result<void> open();
   void make_backend(Duration request_deadline, const MemberHost::TraceWriter& trace);
   void make_services(const MemberHost::TraceWriter& trace);
   Result<void> open_runtime(RuntimeOptions options);
-  Result<void> on_open_failed(const Error& error, const wal::WalOptions& log_options);
+  Result<void> on_open_failed(const Error& error);
   Result<void> on_listening(const Result<env::Address>& address);
   Result<void> on_group_created(const Outcome& outcome);
-  Result<void> check_for_second_cluster();
-  Result<void> on_split_checked(const Result<void>& result);
   Result<void> check_keys_and_serve();
   Result<void> on_keys_compared(const KeyComparison& comparison);
   Result<void> on_key_check_timeout();
@@ -112,7 +110,6 @@ class Member {
   Result<void> run_checks(const Result<Status>& status);
   void check_log_progress(const BasicStatus& at);
   void measure_resources();
-  Result<void> on_membership_checked(const Result<Membership>& membership);
   Result<void> on_runtime_event(const NodeEvent& event);
   Result<void> on_refusal(const env::Address& address);
   Result<void> on_store_disk_full();
@@ -121,9 +118,13 @@ class Member {
   void transfer_leadership();
 
   // ---- Repairing the store
-  Result<void> on_store_rejected(const std::string& why);
-  Result<void> restart_without_store(const std::string& why, bool is_expendable);
-  void finish_repair();
+  void report_store();
+  Result<void> on_store_fault(const Error& error);
+  Result<void> on_store_failed(const Error& error);
+  Result<void> on_turn_to_repair();
+  Result<void> on_outvoted(const std::string& why);
+  Result<void> on_outvoted_store_flushed(const std::string& why, const Result<void>& flushed);
+  Result<void> restart_for_repair();
 
   // ---- Stopping, in this order
   void fail(const Error& error);
@@ -157,20 +158,19 @@ class Member {
   Instant store_blocked_since_ = kNever;
   Index stable_;                        // the last durable entry at the previous check
   Instant log_blocked_since_ = kNever;  // since this time, entries have waited after `stable_`
-  KeyCheck key_check_{log_, options_.data_dir};
+  StoreRepair repair_{env_, log_, config_};
+  bool has_logged_kept_store_ = false;
   std::stop_source ending_;
 
   // Each of the following fields uses those above it, so they must be destroyed in reverse order.
   env::Worker actor_{env_, "member"};
   env::Executor loop_{env_, "services"};
-  env::CallbackTimer application_timer_;
+  env::CallbackTimer survey_timer_;
   env::CallbackTimer check_timer_;
   env::CallbackTimer key_check_timer_;
   env::CallbackTimer drain_timer_;
   MemberTls tls_{env_, loop_, events_, options_, config_};
-  MembershipChecks membership_{env_, actor_, options_, config_, tls_.peer_layer()};
-  std::unique_ptr<Applicant> applicant_;  // only while a member without data waits (--self-heal)
-  SplitGuard split_guard_{env_, actor_, log_, config_, tls_.peer_layer()};
+  PeerSurvey survey_;
   std::unique_ptr<RuntimeLog> runtime_log_;
   StoreLog store_log_{log_};
   rpc::Router router_;

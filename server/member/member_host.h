@@ -34,8 +34,9 @@ class MemberHost {
     kv::ApplyListener* listener = nullptr;
     // Must be called when the disk of the store becomes full, and when it has room again.
     std::function<void(bool)> on_disk_full;
-    // Must be called when a part of the store cannot be read.
-    std::function<void(const Error&)> on_damage;
+    // Must be called when a file of the store is damaged (kCorrupt), or when the disk fails to read
+    // it (kv::is_disk_error). The message must name this file.
+    std::function<void(const Error&)> on_fault;
     std::stop_token ending;  // ends the store's wait for room on its disk
     kv::StoreLimits limits;
   };

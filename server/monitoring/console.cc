@@ -141,7 +141,7 @@ void describe_caller(OverviewResponse& overview, const kv::Auth& auth, const kv:
 void describe_repairs(quoratepb::MemberReport& report, const ServerStats::Values& values,
                       std::int64_t date) {
   constexpr std::size_t kListedRepairs = 10;
-  report.set_store_faulty(values.store_is_damaged || values.store_differs);
+  report.set_store_faulty(values.store_health == StoreHealth::kDamaged || values.store_differs);
   report.set_store_under_repair(values.store_is_under_repair);
   const std::span repairs{values.repairs};
   for (const Repair& each : repairs.last(std::min(repairs.size(), kListedRepairs))) {

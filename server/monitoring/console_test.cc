@@ -126,7 +126,7 @@ TEST_F(ConsoleTest, TheOverviewShowsTheTroubleOfASingleMember) {
   EXPECT_THAT(problems(), testing::ElementsAre(Problem::MEMORY_LOW));
   backend.stats().set_disk_low(true);
   EXPECT_THAT(problems(), testing::ElementsAre(Problem::DISK_LOW));
-  backend.stats().set_store_damaged();
+  backend.stats().set_store_health(StoreHealth::kDamaged);
   EXPECT_THAT(problems(), testing::ElementsAre(Problem::STORE_FAULTY));
   backend.stats().set_store_under_repair(true);
   EXPECT_THAT(problems(), testing::ElementsAre(Problem::STORE_UNDER_REPAIR));

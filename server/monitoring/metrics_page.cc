@@ -118,6 +118,11 @@ void add_repairs(PrometheusWriter& text, const ServerStats::Values& values) {
   }
   text.gauge("quorate_store_under_repair", "1 while this member replaces its store by a copy.",
              values.store_is_under_repair);
+  text.begin("quorate_outvoted_store", MetricKind::kGauge,
+             "1 for each outvoted store that this member keeps until an operator deletes it.");
+  for (const std::string& folder : values.outvoted_stores) {
+    text.add(true, label("folder", folder));
+  }
 }
 
 void add_measures(PrometheusWriter& text, NodeId self, const ServerStats::Values& values) {
@@ -136,8 +141,9 @@ void add_measures(PrometheusWriter& text, NodeId self, const ServerStats::Values
              values.store_is_full);
   text.gauge("quorate_log_disk_full", "1 while the disk of the Raft log is full.",
              values.log_is_full);
-  text.gauge("quorate_store_damaged", "1 if this member could not read a table of its store.",
-             values.store_is_damaged);
+  text.gauge("quorate_store_damaged",
+             "1 while a file of the store is damaged, or has been unreadable for a minute.",
+             values.store_health == StoreHealth::kDamaged);
   text.gauge("quorate_store_differs",
              "1 while the store differs from another voter's, and no majority has decided.",
              values.store_differs);

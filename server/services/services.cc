@@ -93,6 +93,16 @@ void Services::add_to(rpc::Router& router) {
   console_.measure(router);
 }
 
+void Services::compare_with_members(std::function<void(const KeyComparison&)> done) {
+  const auto announce = [this, done = std::move(done)](const KeyComparison& scan) {
+    if (scan.has_difference) {
+      loop_.post([this, scan] { guard_.announce_scan(scan.revision, scan.hashes); });
+    }
+    done(scan);
+  };
+  server::compare_with_members(context_.backend, hashes_, announce);
+}
+
 env::StreamLayer Services::add_peer_pages(env::StreamLayer layer) {
   return with_peer_pages(std::move(layer), loop_, context_);
 }

@@ -112,10 +112,9 @@ class Services final : public kv::ApplyListener {
   env::StreamLayer add_peer_pages(env::StreamLayer layer);
   // Starts to handle requests of other members. Called when the backend is ready. Thread-safe.
   void resume();
-  // Compares the keys of this member with those of the others (corruption_checker.h).
-  void compare_with_members(std::function<void(const KeyComparison&)> done) {
-    server::compare_with_members(context_.backend, hashes_, std::move(done));
-  }
+  // Compares the keys of this member with those of the others (corruption_checker.h), and lets all
+  // of them act on a difference.
+  void compare_with_members(std::function<void(const KeyComparison&)> done);
   // Notifies the services that this member has become the leader of `term`, or is no longer the
   // leader. Called on the event loop.
   void leads(bool leads, Term term) {

@@ -11,7 +11,7 @@
 namespace quorate::server {
 
 enum class RepairKind : std::uint8_t {
-  kStore,     // the member has set its store aside, to fetch a new one
+  kStore,     // the member has set its store aside, to get a new one
   kReplaced,  // the member had an empty directory, and has replaced its old identity
   kJoined,    // the member had an empty directory, and has joined as an additional member
 };
@@ -21,6 +21,12 @@ inline constexpr std::array<std::string_view, 3> kRepairKindNames{"store", "repl
 inline std::string_view name_of(RepairKind kind) {
   return kRepairKindNames.at(static_cast<std::size_t>(kind));
 }
+
+enum class StoreHealth : std::uint8_t {
+  kIntact,
+  kReadError,  // the disk fails to read a file, which may pass
+  kDamaged,    // a checksum is wrong, a file is missing, or a read error has lasted for a minute
+};
 
 struct Repair {
   RepairKind kind = RepairKind::kStore;

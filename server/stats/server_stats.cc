@@ -87,19 +87,29 @@ void ServerStats::set_store_differs(bool differs) {
   values_.store_differs = differs;
 }
 
-bool ServerStats::set_store_damaged() {
+void ServerStats::set_outvoted_stores(std::vector<std::string> folders) {
   const MutexLock lock{mutex_};
-  return !std::exchange(values_.store_is_damaged, true);
+  values_.outvoted_stores = std::move(folders);
 }
 
-bool ServerStats::store_is_damaged() const {
+void ServerStats::set_store_health(StoreHealth health) {
   const MutexLock lock{mutex_};
-  return values_.store_is_damaged;
+  values_.store_health = health;
+}
+
+StoreHealth ServerStats::store_health() const {
+  const MutexLock lock{mutex_};
+  return values_.store_health;
+}
+
+bool ServerStats::store_is_intact() const {
+  const MutexLock lock{mutex_};
+  return values_.store_health == StoreHealth::kIntact && !values_.store_differs;
 }
 
 bool ServerStats::is_damaged_and_not_alone() const {
   const MutexLock lock{mutex_};
-  return values_.store_is_damaged && members_.size() > 1;
+  return values_.store_health == StoreHealth::kDamaged && members_.size() > 1;
 }
 
 void ServerStats::set_members(std::vector<NodeId> members) {

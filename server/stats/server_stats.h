@@ -84,9 +84,10 @@ class ServerStats {
     bool disk_is_low = false;    // the store is near this member's own limit, or above it
     bool memory_is_low = false;  // the index is near its share of the memory budget, or above it
     bool store_differs = false;  // from that of another voter, and no majority has decided
-    bool store_is_damaged = false;
+    StoreHealth store_health = StoreHealth::kIntact;
     bool store_is_under_repair = false;
-    std::vector<Repair> repairs;  // also those before the start, the oldest first
+    std::vector<std::string> outvoted_stores;  // the folders that wait for an operator
+    std::vector<Repair> repairs;               // also those before the start, the oldest first
   };
 
   explicit ServerStats(SlowLimits limits = {}) : limits_(std::move(limits)) {}
@@ -112,10 +113,13 @@ class ServerStats {
   [[nodiscard]] bool log_hangs() const { return log_hangs_; }
   void set_store_differs(bool differs);
   void set_store_under_repair(bool is_under_repair);
+  void set_outvoted_stores(std::vector<std::string> folders);
   void set_repairs(std::vector<Repair> repairs);
-  // Records that the store is damaged. Returns false if this was known already.
-  bool set_store_damaged();
-  [[nodiscard]] bool store_is_damaged() const;
+  void set_store_health(StoreHealth health);
+  [[nodiscard]] StoreHealth store_health() const;
+  [[nodiscard]] bool store_is_damaged() const { return store_health() == StoreHealth::kDamaged; }
+  // Returns whether another member may rely on a copy of this store.
+  [[nodiscard]] bool store_is_intact() const;
   // Returns whether the store is damaged, and the cluster has other members for the clients.
   [[nodiscard]] bool is_damaged_and_not_alone() const;
   void set_resources(Resources resources) {

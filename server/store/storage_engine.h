@@ -9,6 +9,7 @@
 #pragma once
 
 #include <atomic>
+#include <cerrno>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -16,6 +17,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <system_error>
 #include <vector>
 
 #include <absl/functional/function_ref.h>
@@ -23,6 +25,12 @@
 #include "quorate/bytes.h"
 
 namespace quorate::kv {
+
+// Returns whether the disk has answered a request with EIO. Unlike a wrong checksum, this can pass.
+// RocksDB keeps only the text of the error number.
+inline bool is_disk_error(const Error& error) {
+  return error.message.find(std::generic_category().message(EIO)) != std::string::npos;
+}
 
 // Read access to an engine. Any number of threads may use a view at the same time. Only the owner
 // of the engine may read the engine itself.

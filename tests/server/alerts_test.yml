@@ -476,6 +476,25 @@ tests:
     alert_rule_test:
       - {alertname: QuorateStoreFaulty, eval_time: 20m, exp_alerts: []}
 
+  - name: QuorateOutvotedStore fires while a member keeps such a store
+    interval: 1m
+    input_series:
+      - {series: 'quorate_outvoted_store{job="quorate", instance="a", folder="store.outvoted-7"}', values: '1x20'}
+    alert_rule_test:
+      - alertname: QuorateOutvotedStore
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: a, folder: store.outvoted-7}
+            exp_annotations:
+              summary: a keeps the outvoted store store.outvoted-7.
+              runbook: docs/server/monitoring.md#quorateoutvotedstore
+  - name: QuorateOutvotedStore does not fire after the store is deleted
+    interval: 1m
+    input_series:
+      - {series: 'quorate_outvoted_store{job="quorate", instance="a", folder="store.outvoted-7"}', values: '1x10 stale'}
+    alert_rule_test:
+      - {alertname: QuorateOutvotedStore, eval_time: 20m, exp_alerts: []}
+
   - name: QuorateMemberRepaired fires if a member has replaced its store
     interval: 1m
     input_series:

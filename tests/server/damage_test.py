@@ -1,6 +1,5 @@
 """Tests members whose log or store is damaged, outdated, or different from those of the others."""
 
-import contextlib
 import re
 import shutil
 import urllib.request
@@ -8,6 +7,7 @@ import urllib.request
 import pytest
 
 from harness import TIMEOUT, encoded, output_of, until
+from harness.disks import attached, tables_of, unreadable
 from lib.rot import change_a_byte
 
 
@@ -87,7 +87,7 @@ def test_a_member_whose_writes_the_cluster_has_lost_stops_serving(cluster, folde
     write(absent, "newer")
 
 
-def test_a_member_with_other_keys_does_not_start_until_a_majority_repairs_it(cluster, folder):
+def test_a_member_with_other_keys_is_outvoted_before_it_serves_and_keeps_its_store(quorate, cluster, folder):
     def write_and_stop(members, value):
         """Returns the position in the log up to which the last member has written its store."""
         cluster.start(*members)
@@ -114,34 +114,52 @@ def test_a_member_with_other_keys_does_not_start_until_a_majority_repairs_it(clu
     for member in members:
         member.flags.append("--experimental-initial-corrupt-check")
 
-    # If c starts alone, it repeats the comparison later. b starts without the flag, because it would otherwise exit, too.
-    c.launch()
-    c.wait_for_log("try again when it knows a leader")
-    b.flags.pop()
-    b.launch()
-    assert c.wait_for_exit() == 1
-    assert "found data inconsistency with peers" in c.log()
-
-    # If a majority contradicts c, it serves only with a new store.
-    a.start()
+    cluster.start(a, b)
     c.start()
     assert_is_repaired(c, "differs from those of a majority", f"value {len(stores)}")
+    assert c.log().count("ready to serve client requests") == 1
+
+    # The old store can be read while the member runs.
+    kept, = c.data.glob("member/store.outvoted-*")
+    assert c.metric(f'quorate_outvoted_store{{folder="{kept}"}}') == 1
+    output_of(quorate, "snapshot", "extract", kept, folder / "kept.snap")
+    restored, = cluster.define("r")
+    output_of(*restored.restore_command(folder / "kept.snap"))
+    restored.start()
+    assert restored.get("k") == f"value {list(stores).index(position)}"
+    shutil.rmtree(kept)
+    until(lambda: "quorate_outvoted_store{" not in c.page("/metrics"))
 
 
 def assert_is_repaired(member, why, value):
-    member.wait_for_log("the store is repaired, and the old one is deleted")
+    member.wait_for_log("the store is repaired")
     assert why in member.log()
     assert member.get("k") == value
     assert member.metric('quorate_repairs_total{kind="store"}') == 1
-    assert member.metric("quorate_store_under_repair") == 0
-    assert not list(member.data.rglob("*rejected"))
+    until(lambda: member.metric("quorate_store_under_repair") == 0)
+    assert not (member.data / "member/store.damaged").exists()
+
+
+def put_into_a_table(*members):
+    """Puts the key k, lets these members write it to a file, and returns the value."""
+    mark = "abcdefghijklmnopqrstuvwxyz"  # a text that compression does not change
+    members[0].put("k", mark)
+    for member in members:
+        assert member.get("k")
+        member.call("maintenance/defragment")
+        member.wait_for_log("a snapshot was taken")
+    return mark
+
+
+def try_to_compare(member):
+    """Sends a transaction for which the applier of each member must read the value of k."""
+    compare = {"key": encoded("k"), "target": "VALUE", "value": encoded("v")}
+    return member.try_call("kv/txn", compare=[compare], success=[{"request_delete_range": {"key": encoded("k")}}])
 
 
 def damage_a_value(member):
     """Puts the key k, damages its table, and returns the value."""
-    mark = "abcdefghijklmnopqrstuvwxyz"  # a text that compression does not change
-    member.put("k", mark)
-    member.call("maintenance/defragment")  # writes the key to a file
+    mark = put_into_a_table(member)
     assert change_a_byte(member.data / "member/store", mark.encode())
     return mark
 
@@ -154,36 +172,102 @@ def test_a_member_with_a_damaged_table_fetches_a_new_store(quorate, cluster, fin
     if finder == "reader":
         assert a.try_get("k")[0] == 503
     else:
-        compare = {"key": encoded("k"), "target": "VALUE", "value": encoded("v")}
-        b.try_call("kv/txn", compare=[compare], success=[{"request_delete_range": {"key": encoded("k")}}])
+        try_to_compare(b)
     assert_is_repaired(a, "the store is damaged", value)
     assert a.status()["header"]["member_id"] == identity
     assert "a began to replace its store" in output_of(quorate, "top", "--once", f"--endpoints={a.client_url}")
     assert a.stop() == 0
 
 
-def test_a_member_keeps_a_store_that_it_cannot_open_until_it_has_a_copy(cluster):
+def test_one_healthy_member_repairs_two_damaged_ones(cluster):
     a, b, _ = cluster.start_new("abc")
-    a.put("k", "v")
-    a.call("maintenance/defragment")
-    a.wait_for_log("a snapshot was taken")
-    assert b.get("k")  # so b has all entries of this snapshot
+    value = put_into_a_table(a, b)
+    for member in (a, b):
+        assert change_a_byte(member.data / "member/store", value.encode())
+    for member in (a, b):
+        assert member.try_get("k")[0] == 503
+    for member in (a, b):
+        assert_is_repaired(member, "the store is damaged", value)
+
+
+@pytest.mark.parametrize("names", ["a", "abc"])
+def test_members_rebuild_stores_that_they_cannot_open_from_their_own_snapshots(cluster, names):
+    members = cluster.start_new(names)
+    put_into_a_table(*members)
+    members[0].put("k", "only in the log")
+    cluster.kill()
+    for member in members:
+        for manifest in member.data.glob("member/store/state-*/MANIFEST-*"):
+            manifest.unlink()
+    cluster.start()
+    for member in members:
+        assert_is_repaired(member, "MANIFEST", "only in the log")
+
+
+def test_a_member_leaves_a_damaged_store_in_its_place_until_another_member_has_a_good_one(cluster):
+    a, b, _ = cluster.start_new("abc")
+    value = put_into_a_table(a)
+    assert b.get("k")  # so b has all entries of the snapshot
     cluster.stop()
-    for manifest in a.data.glob("member/store/state-*/MANIFEST-*"):
+    for manifest in a.data.glob("member/**/MANIFEST-*"):
         manifest.unlink()
+    tables = tables_of(a)
+    assert a.run_until_exit() == 1
+    assert "no other member reports an intact store" in a.log()
+    assert tables_of(a) == tables
+    b.launch()  # a and b are a majority only if a has kept its vote
+    b.wait_for_log("cannot connect to")
+    a.start()
+    assert_is_repaired(a, "MANIFEST", value)
+
+
+def test_a_read_error_on_all_members_fails_only_these_reads(cluster):
+    members = cluster.start_new("abc")
+    value = put_into_a_table(*members)
+    with attached(unreadable(tables_of(*members)), members):
+        for member in members:
+            assert member.try_get("k")[0] == 503
+            member.wait_for_log("the disk of the store reports an error")
+            member.put("other", "v")
+            assert member.page("/readyz") == "ok"
+    for member in members:
+        member.wait_for_log("the store is readable again")
+        assert member.get("k") == value
+        assert member.metric('quorate_repairs_total{kind="store"}') == 0
+
+
+def test_a_read_error_in_all_appliers_ends_the_members_and_a_restart_is_enough(cluster):
+    members = cluster.start_new("abc")
+    value = put_into_a_table(*members)
+    with attached(unreadable(tables_of(*members)), members):
+        try_to_compare(cluster.leader())
+        assert [member.wait_for_exit() for member in members] == [1, 1, 1]
+    cluster.start()
+    for member in members:
+        assert member.get("k") == value
+        assert member.metric('quorate_repairs_total{kind="store"}') == 0
+
+
+@pytest.mark.parametrize("pattern", ["state-*/*.sst", "state-*/MANIFEST-*", "state-*/CURRENT", "live"])
+def test_a_file_that_stays_unreadable_for_a_minute_leads_to_a_repair(cluster, pattern):
+    a, _, _ = cluster.start_new("abc")
+    value = put_into_a_table(a)
+    a.stop()
+    files = list((a.data / "member/store").glob(pattern))
+    a.prefix = [*unreadable(files), "-D"]
+    for _ in range(2):
+        assert a.run_until_exit() == 1
+        assert "Input/output error" in a.log() and "store aside" not in a.log()
+
+    fault = a.data / "member/node/store-fault"
+    date, rest = fault.read_text().split(" ", 1)
+    fault.write_text(f"{int(date) - 60} {rest}")
     a.launch()
-
-    def is_under_repair():
-        with contextlib.suppress(OSError):  # until the port is open
-            return a.metric("quorate_store_under_repair") == 1
-
-    until(is_under_repair)
-    assert a.page("/livez") == "ok"
-    with pytest.raises(OSError, match="503"):
-        a.page("/readyz")
-    assert list(a.data.glob("member/store.rejected/state-*/*.sst"))
-    b.start()  # a and b are a majority only if a has kept its vote
-    assert_is_repaired(a, "cannot be opened", "v")
+    a.wait_for_log("has set its store aside")
+    a.kill()  # the new store has files with the same names, which strace would fail, too
+    a.prefix = []
+    a.start()
+    assert a.get("k") == value
 
 
 def test_a_member_repairs_a_store_whose_files_are_all_zeroed(cluster):
@@ -197,13 +281,15 @@ def test_a_member_repairs_a_store_whose_files_are_all_zeroed(cluster):
     assert a.get("k") == "v"
 
 
-def test_the_only_member_does_not_touch_a_store_that_it_cannot_open(cluster):
+def test_the_only_member_does_not_touch_a_store_that_it_cannot_rebuild(cluster):
     member = cluster.start_single()
+    put_into_a_table(member)
     member.stop()
+    next(member.data.glob("member/node/snapshots/**/CURRENT")).write_text("damaged")
     (member.data / "member/store/live").write_text("damaged")
     assert member.run_until_exit() == 1
-    assert "restore a backup" in member.log()
-    assert not list(member.data.rglob("*rejected"))
+    assert "all its files are kept" in member.log()
+    assert tables_of(member)
 
 
 def test_the_only_member_serves_what_it_can_read(cluster):
@@ -225,10 +311,8 @@ def test_the_only_member_serves_what_it_can_read(cluster):
 def test_a_member_with_a_corrupt_store_ends(cluster):
     member = cluster.start_single()
     damage_a_value(member)
-    compare = {"key": encoded("k"), "target": "VALUE", "value": encoded("v")}
-    erase = {"request_delete_range": {"key": encoded("k")}}
     with member.watch("k") as messages:
-        assert member.try_call("kv/txn", compare=[compare], success=[erase])[0] == 503
+        assert try_to_compare(member)[0] == 503
         assert "error" in next(messages)
     assert member.wait_for_exit() == 1
     assert "no longer takes part in its cluster" in member.log()

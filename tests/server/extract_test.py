@@ -219,5 +219,5 @@ def test_wrong_arguments_are_explained(quorate, etcd, cluster, folder, file):
         (folder / name).write_text("precious")
         assert f"{name} already exists" in error_of(member.data, folder / name.removesuffix(".part"), wal)
         assert (folder / name).read_text() == "precious"
-    (member.data / "member/store/rejected").touch()
-    assert "has rejected its store" in error_of(member.data, file, wal)
+    (folder / "wal/node/store-repair").touch()
+    assert "has set its store aside" in error_of(member.data, file, wal)

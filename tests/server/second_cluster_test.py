@@ -91,13 +91,17 @@ def test_a_caller_without_a_trusted_certificate_stops_no_founder(cluster, folder
     a.put("k", "v")
 
 
-def test_excluded_members_stop_and_can_be_chosen_instead(cluster, define):
+def test_excluded_members_stop_and_can_be_chosen_instead(quorate, cluster, define):
     a, b, c = define("abc")
     cluster.start()
     a.kill()
     a.flags.append(FORCE)
     assert_stops(a, "the majority is not lost")
     cluster.kill()
+    a.launch()
+    a.wait_for_log(f"{FORCE} is ignored")
+    a.stop()
+    output_of(quorate, *re.findall('"quorate (log force-new-cluster .*?)"', a.log())[-1].split())
     a.start()
     a.put("k", "forced")
     for member in (b, c):
@@ -152,7 +156,7 @@ def test_the_repair_of_a_store_does_not_let_a_forgotten_flag_act_again(cluster):
     a.stop()
     damage_store(a)
     a.start()
-    assert "rejects its store" in a.log()
+    assert "has set its store aside" in a.log()
     a.stop()
     a.start()
     assert f"{FORCE} is ignored" in a.log()
@@ -160,11 +164,12 @@ def test_the_repair_of_a_store_does_not_let_a_forgotten_flag_act_again(cluster):
 
 def test_a_member_without_its_store_cannot_be_forced(quorate, cluster):
     a, _, _ = cluster.start_new("abc")
+    a.call("maintenance/defragment")
+    a.wait_for_log("a snapshot was taken")
     cluster.stop()
-    damage_store(a)
-    a.launch()
-    a.wait_for_log("has set its store aside")
-    a.stop()
+    shutil.rmtree(a.data / "member/store")
+    shutil.rmtree(a.data / "member/node/snapshots/1")
+    (a.data / "member/node/store-repair").touch()  # as if the source had failed during the repair
     a.flags.append(FORCE)
     assert a.run_until_exit() == 1
     assert "is replacing its store" in a.log()

@@ -1,32 +1,15 @@
 """Tests hanging disks and early elections. No test measures time: a timeout that must not be needed is very long."""
 
-import contextlib
 import json
-import os
 import urllib.error
 import urllib.request
-from pathlib import Path
 
 import pytest
 
-from harness import TIMEOUT, background, run, until
+from harness import TIMEOUT, background, until
+from harness.disks import hanging_disks
 
 FOREVER = ["--heartbeat-interval=100", "--election-timeout=50000"]
-
-
-@contextlib.contextmanager
-def hanging_disks(members):
-    """Blocks all syncs of these members."""
-    if run("strace", "-e", "trace=none", "true").returncode:
-        pytest.skip("this machine does not permit strace")
-    with background("strace", "-f", "-qq", "-o", os.devnull, "-e", "trace=fdatasync,fsync",
-                    "-e", "inject=fdatasync,fsync:delay_enter=600s", *(f"-p{each.process.pid}" for each in members)):
-        until(lambda: all(map(is_traced, members)), "strace is attached")
-        yield
-
-
-def is_traced(member):
-    return all("TracerPid:\t0" not in path.read_text() for path in Path(f"/proc/{member.process.pid}/task").glob("*/status"))
 
 
 def reason_of_health(member):

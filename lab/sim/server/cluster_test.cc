@@ -162,7 +162,7 @@ class StoreMembers : public testing::Test {
   }
   void damage(std::size_t i) {
     shared.may_reject_store.insert(machine(i).name());
-    member(i)->backend().stats().set_store_damaged();
+    member(i)->report_damage();
   }
   void take_snapshot(std::size_t i) {
     ASSERT_TRUE(put(i, 1).ok());
@@ -193,7 +193,8 @@ class StoreMembers : public testing::Test {
     world.run_for(std::chrono::seconds{3});  // the comparisons must find no difference
     ASSERT_NE(member(i), nullptr);
     EXPECT_EQ(values().repairs.size(), count);
-    EXPECT_THAT(files_of(i, "rejected"), testing::IsEmpty());
+    EXPECT_THAT(files_of(i, "store.damaged"), testing::IsEmpty());
+    EXPECT_THAT(files_of(i, "/node/store-"), testing::IsEmpty());
     EXPECT_THAT(files_of(i, "trash"), testing::IsEmpty());
   }
   // Expects that the member stops with an error that contains `why`.
@@ -326,6 +327,64 @@ TEST_F(StoreMembers, AnIdleLeaderWithOtherChangesFetchesANewStore) {
   EXPECT_TRUE(put(follower, 1).ok());
 }
 
+TEST_F(StoreMembers, AnOutvotedStoreIsKeptAndReportedUntilAnOperatorDeletesIt) {
+  const auto reported = [&] {
+    return member(follower)->backend().stats().values().outvoted_stores;
+  };
+  for (std::size_t count = 1; count <= 2; ++count) {
+    diverge(follower);
+    expect_repair(follower, "differs", count);
+    EXPECT_THAT(files_of(follower, "/store.outvoted-"),
+                testing::Contains(testing::EndsWith("/image")).Times(static_cast<int>(count)));
+  }
+  ASSERT_THAT(reported(), testing::SizeIs(2));
+  ASSERT_TRUE(env::remove_all(machine(follower).disk().files(), reported().front()));
+  EXPECT_TRUE(until([&] { return reported().size() == 1; }));
+}
+
+TEST_F(StoreMembers, AnOutvotedMemberWithoutRoomForASecondStoreWaitsForAnOperator) {
+  ASSERT_TRUE(put(leader, 1, 100'000).ok());
+  diverge(follower);
+  ASSERT_TRUE(until([&] { return shared.stores_rejected > 0; }));
+  simenv::SimulatedDisk& disk = machine(follower).disk();
+  disk.set_quota(disk.used_bytes() + 50'000);
+  expect_failure(follower, "no room for a new store");
+  EXPECT_THAT(files_of(follower, "/store/image"), testing::SizeIs(1));
+  disk.set_quota(1U << 30U);
+  expect_repair(follower, "differs");
+}
+
+// The restart shows that the store remembers where it came from.
+TEST_F(StoreMembers, ACopyOfAWrongStoreDoesNotOutvoteTheRightOne) {
+  machine(third()).kill();
+  diverge(leader);
+  ASSERT_TRUE(put(leader, 100).ok());
+  take_snapshot(leader);
+  machine(follower).kill();
+  machine(third()).start();
+  ASSERT_TRUE(until([&] { return shared.snapshots_installed > 0 && member(third()); }));
+  world.run_for(std::chrono::seconds{5});
+  machine(third()).kill();
+  machine(third()).start();
+  machine(follower).start();
+  world.run_for(std::chrono::seconds{10});
+  EXPECT_EQ(shared.stores_rejected, 0U);
+  EXPECT_EQ(put(leader, 1), server::status_of(kv::StoreRefusal::kCorrupt));
+}
+
+TEST_F(StoreMembers, ACopyCountsAgainAfterAllVotersHaveAgreed) {
+  machine(third()).kill();
+  ASSERT_TRUE(put(leader, 100).ok());
+  take_snapshot(leader);
+  machine(third()).start();
+  ASSERT_TRUE(until([&] { return shared.snapshots_installed > 0 && member(third()); }));
+  world.run_for(std::chrono::seconds{5});
+  machine(third()).crash();
+  diverge(follower);
+  machine(third()).start();
+  expect_repair(follower, "differs");
+}
+
 TEST_F(StoreMembers, AFollowerWithOtherChangesNoticesThemAlthoughItAlwaysLags) {
   world.network().link(machine(leader), machine(follower)).delay = std::chrono::milliseconds{60};
   diverge(follower);
@@ -379,7 +438,19 @@ TEST_F(StoreMembers, ADamagedLeaderHandsOverAndRepairsItselfOnceItIsNotNeeded) {
   EXPECT_TRUE(put(follower, 1).ok());
   ASSERT_EQ(shared.stores_rejected, 0U);
   machine(third()).start();
-  expect_repair(leader, "A table of the store is damaged");
+  expect_repair(leader, "is damaged");
+}
+
+TEST_F(StoreMembers, OneIntactMemberRepairsTwoDamagedOnesInTurn) {
+  take_snapshot(leader);
+  damage(leader);
+  damage(follower);
+  for (int i = 0; i < 2000; ++i) {
+    world.run_for(std::chrono::milliseconds{5});
+    ASSERT_TRUE(member(leader) != nullptr || member(follower) != nullptr);
+  }
+  expect_repair(leader, "damaged");
+  expect_repair(follower, "damaged");
 }
 
 TEST_F(StoreMembers, AMemberWhoseApplierFindsDamageRepairsItself) {
@@ -387,39 +458,57 @@ TEST_F(StoreMembers, AMemberWhoseApplierFindsDamageRepairsItself) {
   shared.may_reject_store.insert(machine(follower).name());
   shared.failing_store = &machine(follower);
   ASSERT_TRUE(put(leader, 1).ok());
-  expect_repair(follower, "A command needs");
+  expect_repair(follower, "damaged");
 }
 
-TEST_F(StoreMembers, AStoreThatCannotBeOpenedIsKeptUntilACopyHasCaughtUp) {
-  take_snapshot(follower);
-  for (const std::size_t i : {leader, follower, third()}) {
-    machine(i).kill();
+// Members that were killed with a store that cannot be opened.
+class DamagedStores : public StoreMembers {
+ protected:
+  void kill_all_and_damage(const std::vector<std::size_t>& damaged) {
+    for (const std::size_t i : damaged) {
+      take_snapshot(i);
+    }
+    for (const std::size_t i : {leader, follower, third()}) {
+      machine(i).kill();
+    }
+    for (const std::size_t i : damaged) {
+      ASSERT_TRUE(machine(i).disk().damage_somewhere("/store/image"));
+      shared.may_reject_store.insert(machine(i).name());
+    }
   }
-  ASSERT_TRUE(machine(follower).disk().damage_somewhere("/store/image"));
-  shared.may_reject_store.insert(machine(follower).name());
-  machine(follower).start();
-  world.run_for(std::chrono::minutes{1});
-  EXPECT_TRUE(member(follower)->backend().stats().values().store_is_under_repair);
-  EXPECT_THAT(files_of(follower, "/store.rejected/image"), testing::SizeIs(1));
-  EXPECT_THAT(files_of(follower, "/snapshots.rejected/"), testing::Not(testing::IsEmpty()));
-  machine(leader).start();  // it has a majority only with the vote of the repaired member
-  expect_repair(follower, "cannot be opened");
+};
+
+TEST_F(DamagedStores, AllMembersRebuildTheirStoresFromTheirOwnSnapshots) {
+  kill_all_and_damage({0, 1, 2});
+  world.heal();
+  for (const std::size_t i : {leader, follower, third()}) {
+    expect_repair(i, "damaged");
+  }
 }
 
-TEST_F(StoreMembers, AMemberWithLittleRoomDeletesItsOldStoreIfAMajorityIsHealthy) {
+TEST_F(DamagedStores, AStoreStaysInItsPlaceUntilAnotherMemberCanReplaceIt) {
+  kill_all_and_damage({follower});
+  ASSERT_TRUE(machine(follower).disk().damage_somewhere("/files/"));
+  machine(follower).start();
+  for (int start = 0; start < 3; ++start) {
+    expect_failure(follower, "all its files are kept");
+  }
+  EXPECT_THAT(files_of(follower, "/store/image"), testing::SizeIs(1));
+  machine(leader).start();  // it has a majority only with the vote of the repaired member
+  ASSERT_TRUE(until([&] { return member(follower) != nullptr; }));
+  shared.wrong.clear();
+  expect_repair(follower, "damaged");
+}
+
+TEST_F(StoreMembers, AMemberWithoutRoomForASecondStoreServesWithItsDamagedOne) {
+  ASSERT_TRUE(put(leader, 1, 100'000).ok());
   take_snapshot(follower);
   simenv::SimulatedDisk& disk = machine(follower).disk();
-  disk.set_quota(disk.used_bytes() + (2U << 20U));
-  ASSERT_TRUE(until([&] { return member(follower)->backend().stats().values().disk_is_low; }));
+  disk.set_quota(disk.used_bytes() + 50'000);
   damage(follower);
-  ASSERT_TRUE(until([&] { return shared.stores_rejected > 0; }));
-  machine(leader).kill();
-  machine(third()).kill();
   world.run_for(std::chrono::seconds{10});
-  EXPECT_THAT(files_of(follower, ".rejected/"),
-              testing::ElementsAre(testing::EndsWith("/store.rejected/rejected")));
-  machine(leader).start();
-  machine(third()).start();
+  EXPECT_EQ(shared.stores_rejected, 0U);
+  disk.set_quota(1U << 30U);
   expect_repair(follower, "damaged");
 }
 
@@ -436,7 +525,7 @@ TEST_F(StoreMembers, ARepairSurvivesAPowerFailureAtEachMoment) {
     ASSERT_TRUE(until([&] { return crashed.down(); }));
     ASSERT_TRUE(until([&] { return !crashed.down(); }));
     world.run_for(delay);
-    was_repaired = files_of(follower, "rejected").empty();
+    was_repaired = files_of(follower, "/node/store-").empty();
     crashed.crash();
     crashed.start();
     expect_repair(follower, "differs");
@@ -450,11 +539,14 @@ TEST_F(StoreMembers, TheFourthRepairWithinADayNeedsAnOperator) {
     expect_repair(follower, "damaged", count);
   }
   damage(follower);
+  world.run_for(std::chrono::seconds{10});
+  EXPECT_EQ(shared.stores_rejected, 3U) << "a damaged store stays in use";
+  diverge(follower);
   expect_failure(follower, "has already replaced its store 3 times");
   machine(follower).set_wall_clock(machine(follower).wall_clock() + std::chrono::hours{48});
   expect_failure(follower, "has already replaced its store 3 times");
   lose_history(follower);
-  expect_repair(follower, "damaged");
+  expect_repair(follower, "differs");
 }
 
 TEST_F(StoreMembers, AMemberEndsIfItsStoreStaysBlockedAlthoughTheDiskHasRoom) {

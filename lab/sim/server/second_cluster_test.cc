@@ -136,7 +136,7 @@ class Hosts {
     const std::size_t gap = text.find(' ', from);
     power_off(host);
     env::Files& files = machine(host).disk().files();
-    const std::string to = text.substr(gap + 1, text.size() - gap - 2);
+    const std::string to = text.substr(gap + 1, text.find('`', gap) - gap - 1);
     EXPECT_TRUE(files.rename(text.substr(from, gap - from), to));
     EXPECT_TRUE(files.sync_directory(env::parent_of(to)));
     start(host);
@@ -407,7 +407,14 @@ TEST(SecondCluster, TheFlagIsRefusedUntilTheMajorityIsLost) {
   EXPECT_THAT(hosts.error(1), HasSubstr("members answer at n2:7000, n3:7000"));
   hosts.power_off(1);
   hosts.power_off(3);
-  hosts.start(1);
+  for (const bool has_flag : {true, false}) {
+    hosts.setup(1).forces_new_cluster = has_flag;
+    hosts.start(1);
+    ASSERT_TRUE(hosts.ever_serves(1));
+    EXPECT_EQ(hosts.voters(1), 5U) << "the refusal has used the flag up";
+    hosts.power_off(1);
+  }
+  hosts.start_forced(1);
   ASSERT_TRUE(hosts.writes(1));
   EXPECT_TRUE(hosts.stops(2));
 

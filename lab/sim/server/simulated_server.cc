@@ -71,7 +71,7 @@ class SimulatedEngine final : public kv::MemoryEngine {
     }
     shared_.failing_store = nullptr;
     const Error damage = corrupt("a simulated table is damaged");
-    settings_.on_damage(damage);
+    settings_.on_fault(damage);
     return damage;
   }
   Result<std::shared_ptr<const kv::EngineReader>> view() override {
@@ -291,7 +291,7 @@ void SimulatedServer::on_stopped(const Result<void>& result) {
     }
   } else if (!result) {
     downtime_ = kRestartDelay;
-    if (result.error().message.find("does not use its store") != std::string::npos ||
+    if (result.error().message.find("the store is outvoted") != std::string::npos ||
         result.error().message.find("two clusters") != std::string::npos) {
       shared_.note(setup_.machine + ": " + result.error().message);  // no fault excuses this
     } else if (needs_identity_ && may_be_removed) {
@@ -309,6 +309,7 @@ void SimulatedServer::on_stopped(const Result<void>& result) {
 // ---- The parts of the member
 
 std::unique_ptr<kv::Store> SimulatedServer::make_store(const StoreSettings& settings) {
+  on_store_fault_ = settings.on_fault;
   if (!recorder_) {
     recorder_ = std::make_unique<Recorder>(world_, setup_.machine, shared_, *settings.listener);
   }

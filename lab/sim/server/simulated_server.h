@@ -129,6 +129,8 @@ class SimulatedServer final : public simenv::Program,
   void restart(Duration downtime);
   // Lets the store apply a command that is not in the log, and changes no key.
   void apply_outside_of_log();
+  // Lets a reader find a wrong checksum in the store. Requires: ready().
+  void report_damage() { on_store_fault_(corrupt("a simulated table is damaged")); }
   // Returns whether the member accepts requests. connection() and backend() require this.
   [[nodiscard]] bool ready() const { return connection_ != nullptr && !is_stopping_ && !downtime_; }
   [[nodiscard]] SimulatedConnection& connection() { return *connection_; }
@@ -178,6 +180,7 @@ class SimulatedServer final : public simenv::Program,
   bool refuses_watches_ = false;               // a few stalled clients can fill all of this memory
   std::optional<Duration> downtime_;           // set by restart()
   SimulatedConnection* connection_ = nullptr;  // the member owns it
+  std::function<void(const Error&)> on_store_fault_;
   std::unique_ptr<Recorder> recorder_;
   std::unique_ptr<server::Member> member_;
 };

@@ -58,7 +58,7 @@ bool StoreFaults::damage_for_applier(simenv::Machine& machine, simenv::Faults::F
 }
 
 bool StoreFaults::damage_for_reader(simenv::Machine& machine, simenv::Faults::Fault& /*fault*/) {
-  SimulatedEnvironment::member(machine)->backend().stats().set_store_damaged();
+  SimulatedEnvironment::member(machine)->report_damage();
   return true;
 }
 
@@ -80,7 +80,7 @@ bool StoreFaults::is_healthy(const simenv::Machine& machine) const {
     return shared_.have_left.contains(machine.name());
   }
   const auto values = member->backend().stats().values();
-  return !values.store_is_damaged && !values.store_is_under_repair;
+  return values.store_health == server::StoreHealth::kIntact && !values.store_is_under_repair;
 }
 
 void StoreFaults::heal() {

@@ -153,18 +153,21 @@ bool mentions(const rocksdb::Status& status, int error) {
   return status.ToString().find(std::strerror(error)) != std::string::npos;
 }
 
-Error error_of(const char* what, const std::string& folder, const rocksdb::Status& status,
-               bool counts) {
+// While it opens a database, RocksDB reports some errors of the disk as corruption.
+ErrorCode code_of(const rocksdb::Status& status) {
+  if (mentions(status, EIO)) {
+    return ErrorCode::kIo;
+  }
+  if (status.IsCorruption() || mentions(status, ENOENT)) {
+    return ErrorCode::kCorrupt;
+  }
+  return status.IsNoSpace() ? ErrorCode::kExhausted : ErrorCode::kIo;
+}
+
+Error error_of(const char* what, const std::string& folder, const rocksdb::Status& status) {
   std::string why = status.ToString();
   std::ranges::replace(why, '\n', ' ');
-  const bool damaged = status.IsCorruption() || mentions(status, ENOENT);  // a file is missing
-  const ErrorCode code = damaged              ? ErrorCode::kCorrupt
-                         : status.IsNoSpace() ? ErrorCode::kExhausted
-                                              : ErrorCode::kIo;
-  if ((damaged || mentions(status, EIO)) && counts) {
-    why += how_to_rebuild(std::filesystem::path{folder}.parent_path().string());
-  }
-  return {code, fmt::format("{} {}: {}", what, folder, why)};
+  return {code_of(status), fmt::format("{} {}: {}", what, folder, why)};
 }
 
 // Checks the checksums of all tables in `folder`, except for files that are also in `known`. A
@@ -208,19 +211,10 @@ void clear_and_reserve(rocksdb::WriteBatch& buffer, const EngineBatch& batch) {
 
 }  // namespace
 
-std::string how_to_rebuild(const std::string& store) {
-  return fmt::format(
-      "; if the cluster has other voters, this member fetches a new store from them by itself. "
-      "Otherwise, first save the keys that it can still read, then move {} away and start it "
-      "again: it rebuilds its state from snapshot and log. If this fails, move the folder back or "
-      "restore a backup",
-      store);
-}
-
 Database::Database(std::string folder, bool verified, const RocksOptions& tuning)
     : folder_(std::move(folder)),
       verified_(verified),
-      on_damage_(tuning.on_damage),
+      on_fault_(tuning.on_fault),
       flush_rate_(std::make_shared<FlushRate>()) {}
 
 Result<std::unique_ptr<Database>> Database::open(const std::string& folder,
@@ -232,7 +226,7 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& folder,
   opened->errors_ = std::make_shared<ErrorPolicy>(
       folder, *tuning.env, tuning.waits_for_room ? stop_token : no_waits.get_token(),
       ErrorPolicy::Callbacks{tuning.disk_is_full,
-                             std::bind_front(&Database::read_failed, opened.get())});
+                             std::bind_front(&Database::failed, opened.get(), "cannot compact")});
   opened->checkpointer_ = std::make_shared<Checkpointer>(stop_token);
   opened->write_buffer_bytes_ = tuning.write_buffer_bytes;
   if (verify) {  // before RocksDB rewrites any table
@@ -422,7 +416,7 @@ std::function<Result<void>()> Database::checkpoint(const std::string& folder) {
           source = folder_]() -> Result<void> {
     const rocksdb::Status& status = result.get();
     if (!status.ok()) {
-      return error_of("cannot create a checkpoint of", source, status, true);
+      return error_of("cannot create a checkpoint of", source, status);
     }
     return {};
   };
@@ -433,7 +427,7 @@ Result<void> Database::verify_checkpoint(const std::string& checkpoint, const st
                                          const std::stop_token& stop_token) {
   const rocksdb::Status status = verify_tables(checkpoint, known, stop_token);
   if (!status.ok()) {
-    return error_of("cannot verify", folder, status, true);
+    return error_of("cannot verify", folder, status);
   }
   return {};
 }
@@ -446,12 +440,12 @@ Result<std::optional<Bytes>> Database::get(const rocksdb::ReadOptions& options,
     return std::optional<Bytes>{};
   }
   if (!status.ok()) {
-    return read_failed(status);
+    return failed("cannot read from", status);
   }
   return std::optional{Bytes::copy_of(text(value))};
 }
 
-// Reports no damage, because the caller repeats a failed read with get().
+// Reports no fault, because the caller repeats a failed read with get().
 std::optional<Bytes> Database::get_cached(const rocksdb::ReadOptions& options,
                                           std::string_view key) const {
   rocksdb::PinnableSlice value;
@@ -553,7 +547,7 @@ Result<bool> Database::scan_family(rocksdb::ColumnFamilyHandle* family,
   if (at->status().ok()) {
     return true;
   }
-  return read_failed(at->status());
+  return failed("cannot read from", at->status());
 }
 
 rocksdb::ColumnFamilyHandle* Database::family_of(std::string_view key) const {
@@ -563,18 +557,13 @@ rocksdb::ColumnFamilyHandle* Database::family_of(std::string_view key) const {
   return key.starts_with(kPageSpace) ? pages_family_ : default_family_;
 }
 
-// Damage in a staged or a replaced database does not affect the live state.
-Error Database::read_failed(const rocksdb::Status& status) const {
-  Error error = failed("cannot read from", status);
-  const bool is_damage = error.code == ErrorCode::kCorrupt || mentions(status, EIO);
-  if (is_damage && !verified_ && !deletes_folder_) {
-    on_damage_(error);
+// A fault of a staged or a replaced database does not affect the live state.
+Error Database::failed(const char* what, const rocksdb::Status& status) const {
+  Error error = error_of(what, folder_, status);
+  if (!verified_ && !deletes_folder_) {
+    on_fault_(error);
   }
   return error;
-}
-
-Error Database::failed(const char* what, const rocksdb::Status& status) const {
-  return error_of(what, folder_, status, !verified_);
 }
 
 }  // namespace quorate::kv

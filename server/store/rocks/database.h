@@ -31,8 +31,9 @@ struct RocksOptions {
   // Called when the disk becomes full and writes start to wait, and again when there is space. It
   // can be called on any thread.
   std::function<void(bool full)> disk_is_full = [](bool /*full*/) {};
-  // Called on any thread when a table cannot be read. The other tables stay readable.
-  std::function<void(const Error&)> on_damage = [](const Error& /*error*/) {};
+  // Called on any thread with each error of the live state: kCorrupt for a wrong checksum or a
+  // missing file. The message names the file. After a failed read, the other tables stay readable.
+  std::function<void(const Error&)> on_fault = [](const Error& /*error*/) {};
   // If true, writes to a full disk wait until there is space. If false, they fail.
   bool waits_for_room = true;
   // If true, files are written slowly and in small pieces, so that they do not delay the Raft log.
@@ -44,10 +45,6 @@ struct RocksOptions {
 class Checkpointer;
 class ErrorPolicy;
 class FlushRate;
-
-// Returns the end of an error message about damage in `store`, the folder of a RocksEngine. It says
-// how to replace the store.
-std::string how_to_rebuild(const std::string& store);
 
 class Database {
  public:
@@ -95,9 +92,8 @@ class Database {
  private:
   Database(std::string folder, bool verified, const RocksOptions& tuning);
   [[nodiscard]] rocksdb::ColumnFamilyHandle* family_of(std::string_view key) const;
-  [[nodiscard]] Error failed(const char* what, const rocksdb::Status& status) const;
-  // Returns the error of a read, and reports the damage, if that is the cause.
-  Error read_failed(const rocksdb::Status& status) const;
+  // Returns the error, and reports it through RocksOptions::on_fault.
+  Error failed(const char* what, const rocksdb::Status& status) const;
   rocksdb::Status compact_family(const rocksdb::CompactRangeOptions& options,
                                  rocksdb::ColumnFamilyHandle* family);
   void renew_oldest_snapshot();
@@ -114,7 +110,7 @@ class Database {
 
   std::string folder_;
   bool verified_;  // true for a staged snapshot, whose damage does not affect the live state
-  std::function<void(const Error&)> on_damage_;
+  std::function<void(const Error&)> on_fault_;
   // Held by each call that writes or that switches to new write buffers (see compact_family).
   Mutex write_mutex_;
   std::shared_ptr<ErrorPolicy> errors_;

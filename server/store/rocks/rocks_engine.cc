@@ -2,7 +2,6 @@
 
 #include <cstddef>
 #include <filesystem>
-#include <fstream>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -158,24 +157,30 @@ Result<void> RocksEngine::open() {
 // this file is written before the state exists. So the folder is damaged if it contains a state
 // while `live` is missing or names a state that does not exist.
 Result<void> RocksEngine::find_live() {
-  std::ifstream file{fs::path{folder_} / kLive};
-  std::string name;
-  const bool has_file = file && std::getline(file, name);
+  constexpr std::uint64_t kMaxLiveBytes = 4096;
+  env::PosixFiles files;
+  const auto text = env::read_all(files, env::join(folder_, kLive), kMaxLiveBytes);
+  const bool has_file = text.has_value();
+  if (!has_file && text.error().code != ErrorCode::kNotFound) {
+    return text.error();
+  }
+  const std::string name = has_file ? text->substr(0, text->find('\n')) : "";
   const auto number = number_behind(kState, name);
   if (has_file && !number) {
-    return corrupt(fmt::format("{}/{} contains no valid name of a state: '{}'{}", folder_, kLive,
-                               name, how_to_rebuild(folder_)));
+    return corrupt(fmt::format("{}/{} contains no valid name of a state", folder_, kLive));
   }
   live_ = number.value_or(1);
   std::error_code error;
   if (has_file && fs::exists(path_of(kState, live_), error)) {
     return {};
   }
+  if (error) {
+    return io_error(folder_, error);
+  }
   for (fs::directory_iterator at{folder_, error}, end; !error && at != end; at.increment(error)) {
     if (const std::string found = at->path().filename(); number_behind(kState, found)) {
-      return corrupt(fmt::format("{} contains {}, but {}/{}{}{}", folder_, found, folder_, kLive,
-                                 has_file ? fmt::format(" names {}", name) : " is missing",
-                                 how_to_rebuild(folder_)));
+      return corrupt(fmt::format("{} contains {}, but {}/{}{}", folder_, found, folder_, kLive,
+                                 has_file ? fmt::format(" names {}", name) : " is missing"));
     }
   }
   if (error) {
@@ -246,13 +251,13 @@ Result<std::function<Result<void>()>> RocksEngine::checkpoint(const std::string&
   const std::string copy_path = path_of(kCopy, ++copies_);
   const auto wait_for_links = database_->checkpoint(copy_path);
   return std::function<Result<void>()>{
-      [=, state = path_of(kState, live_), stop_token = stop_token_, on_damage = tuning_.on_damage] {
+      [=, state = path_of(kState, live_), stop_token = stop_token_, on_fault = tuning_.on_fault] {
         const fs::path known = fs::path{folder}.parent_path() / "before" / "files";
         auto done = wait_for_links();
         if (done) {
           done = Database::verify_checkpoint(copy_path, known.string(), state, stop_token);
-          if (!done && done.error().code == ErrorCode::kCorrupt) {
-            on_damage(done.error());
+          if (!done) {
+            on_fault(done.error());
           }
         }
         if (done) {

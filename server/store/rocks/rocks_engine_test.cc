@@ -71,7 +71,7 @@ void evict_from_page_cache(const std::string& folder) {
 // neither as a missing key nor as damage.
 TEST(RocksEngine, AValueOnTheDiskIsReturnedOnlyByReadsThatMayWait) {
   const TestFolder location;
-  RocksEngine engine{location / "map", {.on_damage = [](const Error&) { ADD_FAILURE(); }}};
+  RocksEngine engine{location / "map", {.on_fault = [](const Error&) { ADD_FAILURE(); }}};
   ASSERT_TRUE(engine.open().has_value());
   const std::string value = incompressible(20'000);
   std::vector<std::string> keys;
@@ -103,7 +103,7 @@ TEST(RocksEngine, AValueOnTheDiskIsReturnedOnlyByReadsThatMayWait) {
 TEST(RocksEngine, AValueInAClosedTableIsReturnedOnlyByReadsThatMayWait) {
   const TestFolder location;
   RocksEngine engine{location / "map",
-                     {.max_open_files = 20, .on_damage = [](const Error&) { ADD_FAILURE(); }}};
+                     {.max_open_files = 20, .on_fault = [](const Error&) { ADD_FAILURE(); }}};
   ASSERT_TRUE(engine.open().has_value());
   std::vector<std::string> keys;
   for (int i = 100; i < 200; ++i) {
@@ -363,7 +363,9 @@ class RocksFaults : public testing::Test {
     RocksOptions options;
     options.env = &env;
     options.disk_is_full = [this](bool full) { is_full = full; };
-    options.on_damage = [this](const Error& /*error*/) { is_damaged = true; };
+    options.on_fault = [this](const Error& error) {
+      is_damaged = is_damaged || error.code == ErrorCode::kCorrupt;
+    };
     return options;
   }
   // Adds a table that overlaps all others, so that a compaction must read them.
@@ -532,7 +534,7 @@ TEST(RocksEngine, TheErrorForAMissingTableIsOneLineWithAdvice) {
   EXPECT_THAT(opened.error().message, ::testing::Not(HasSubstr("\n")));
 }
 
-TEST(RocksEngine, TheErrorForADamagedStoreNamesTheFileAndTheRemedy) {
+TEST(RocksEngine, TheErrorForADamagedStoreNamesTheFile) {
   const TestFolder location;
   const std::string store = location / "map";
   const auto expect_error = [&](const std::string& file) {
@@ -540,7 +542,6 @@ TEST(RocksEngine, TheErrorForADamagedStoreNamesTheFileAndTheRemedy) {
     ASSERT_FALSE(opened.has_value()) << file;
     EXPECT_EQ(opened.error().code, ErrorCode::kCorrupt);
     EXPECT_THAT(opened.error().message, HasSubstr(file));
-    EXPECT_THAT(opened.error().message, HasSubstr("move " + store + " away"));
   };
   ASSERT_TRUE(RocksEngine{store}.open().has_value());
   for (const std::string& name : names_in(store + "/state-1")) {

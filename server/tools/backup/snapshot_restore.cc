@@ -7,9 +7,9 @@
 #include <fmt/format.h>
 
 #include "server/cluster/cluster_backend.h"
+#include "server/config/markers.h"
 #include "server/config/serve_options.h"
 #include "server/config/server_config.h"
-#include "server/config/split_markers.h"
 #include "server/store/rocks/rocks_engine.h"
 #include "server/store/store.h"
 #include "wal/snapshot_store.h"
@@ -185,7 +185,11 @@ Result<void> create_node_directory(env::Env& env, ClusterId cluster, NodeId self
   auto directory = wal::DataDirectory::create(
       env.files(), path, {cluster, self, Incarnation{env.random() | 1U}}, log.segment_bytes);
   QUORATE_RETURN_IF_ERROR(directory);
-  QUORATE_RETURN_IF_ERROR(SplitMarkers(env.files(), path).mark_as_restored(self, configuration));
+  // Restored members do not know each other's incarnations, so an exclusion would not stop them.
+  const bool is_alone = configuration.voters.size() == 1;
+  QUORATE_RETURN_IF_ERROR(write_marker(env.files(), path,
+                                       is_alone ? marker::kRestoredAlone : marker::kIgnoreForce,
+                                       "this member has been restored or converted"));
   const SnapshotMeta meta{kSnapshotPosition, configuration, kSnapshotPosition.index};
   wal::SnapshotStore snapshots{env.files(), directory->snapshots()};
   const auto folder = snapshots.begin(kStoreGroup, meta.last);

@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 
 #include "server/auth/sha256.h"
-#include "server/store/rocks/database.h"
+#include "server/config/markers.h"
 #include "server/tools/migrate/conversion.h"
 #include "server/tools/migrate/migration.h"
 #include "server/tools/migrate/stopped_member.h"
@@ -24,16 +24,19 @@ struct WorkFolder {
   [[nodiscard]] std::string snapshot() const { return env::join(path, "snapshot"); }
 };
 
+// Returns whether this is a store that a member has set aside, instead of a data directory.
+bool is_store_folder(env::Files& files, const std::string& folder) {
+  return files.exists(env::join(folder, "live"));
+}
+
 Result<void> check_member(env::Files& files, const MemberPaths& paths) {
   QUORATE_RETURN_IF_ERROR(files.list(paths.data_dir));
   if (has_data_of(migrationpb::QUORATE, files, paths)) {
-    // Such a store may differ from those of the other members (member/store_repair.h).
-    if (files.exists(env::join(paths.quorate_store(), "rejected")) ||
-        files.exists(paths.quorate_store() + ".rejected")) {
+    if (files.exists(env::join(paths.quorate_node(), server::marker::kStoreRepair))) {
       return invalid(fmt::format(
-          "the member in {} has rejected its store, and has not replaced it yet; use another "
-          "member, or first return to the old store (docs/server/troubleshooting.md)",
-          paths.data_dir));
+          "the member in {0} has set its store aside, and has not replaced it yet; use another "
+          "member, or give the folder of the old store instead: {1}.damaged or {1}.outvoted-DATE",
+          paths.data_dir, paths.quorate_store()));
     }
     return {};
   }
@@ -72,10 +75,8 @@ Result<void> check_target(env::Files& files, const MemberPaths& paths, const std
   return {};
 }
 
-Result<Extracted> replay_and_write(env::Files& files, StoppedMember& member, ReplayFrom from,
-                                   const WorkFolder& work, const server::OnProgress& progress) {
-  QUORATE_RETURN_IF_ERROR(env::remove_all(files, work.store()));
-  const auto replayed = member.replay(work.store(), from);
+Result<Extracted> write_store(env::Files& files, const Result<ReplayedStore>& replayed,
+                              const WorkFolder& work, const server::OnProgress& progress) {
   QUORATE_RETURN_IF_ERROR(replayed);
   if (replayed->last.index == Index{}) {
     return invalid("this member has no data that can be read; use another member");
@@ -98,25 +99,25 @@ Result<Extracted> write_readable_data(env::Files& files, const MemberPaths& path
                                       const WorkFolder& work, const server::OnProgress& progress) {
   auto member = StoppedMember::open_despite_losses(files, paths);
   QUORATE_RETURN_IF_ERROR(member);
-  // The engine's errors name the temporary copy, and end with advice for a running member.
-  const std::string advice = kv::how_to_rebuild(work.store());
-  const auto is_damage = [&](const Error& error) {
-    return error.code == ErrorCode::kCorrupt || error.message.ends_with(advice);
-  };
-  auto extracted = replay_and_write(files, *member, ReplayFrom::kStore, work, progress);
-  if (extracted || !is_damage(extracted.error())) {
+  auto extracted =
+      write_store(files, member->replay(work.store(), ReplayFrom::kStore), work, progress);
+  if (extracted ||
+      (extracted.error().code != ErrorCode::kCorrupt && !kv::is_disk_error(extracted.error()))) {
     return extracted;
   }
-  const std::string damage = absl::StrReplaceAll(
-      extracted.error().message, {{advice, ""}, {work.store(), paths.quorate_store()}});
-  extracted = replay_and_write(files, *member, ReplayFrom::kRaftSnapshot, work, progress);
+  // The engine's errors name the temporary copy.
+  const std::string damage =
+      absl::StrReplaceAll(extracted.error().message, {{work.store(), paths.quorate_store()}});
+  QUORATE_RETURN_IF_ERROR(env::remove_all(files, work.store()));
+  extracted =
+      write_store(files, member->replay(work.store(), ReplayFrom::kRaftSnapshot), work, progress);
   if (extracted) {
     extracted->store_damage = damage;
   } else if (extracted.error().code != ErrorCode::kExhausted) {
     return corrupt(fmt::format(
         "the store is damaged ({}), and the Raft snapshot and the log cannot replace it ({}); use "
         "another member or a backup",
-        damage, absl::StrReplaceAll(extracted.error().message, {{advice, ""}})));
+        damage, extracted.error().message));
   }
   return extracted;
 }
@@ -124,7 +125,10 @@ Result<Extracted> write_readable_data(env::Files& files, const MemberPaths& path
 Result<Extracted> create_file(env::Files& files, const MemberPaths& paths, const std::string& file,
                               const WorkFolder& work, const server::OnProgress& progress) {
   QUORATE_RETURN_IF_ERROR(files.make_directory(work.path));
-  auto extracted = write_readable_data(files, paths, work, progress);
+  auto extracted =
+      is_store_folder(files, paths.data_dir)
+          ? write_store(files, open_store_copy(paths.data_dir, work.store()), work, progress)
+          : write_readable_data(files, paths, work, progress);
   QUORATE_RETURN_IF_ERROR(extracted);
   QUORATE_RETURN_IF_ERROR(files.rename(work.snapshot(), file));
   QUORATE_RETURN_IF_ERROR(files.sync_directory(env::parent_of(file)));
@@ -136,11 +140,14 @@ Result<Extracted> create_file(env::Files& files, const MemberPaths& paths, const
 Result<Extracted> extract_snapshot(env::Files& files, const MemberPaths& paths,
                                    const std::string& file, const server::OnProgress& progress) {
   QUORATE_RETURN_IF_ERROR(server::check_hash_functions());
-  QUORATE_RETURN_IF_ERROR(check_member(files, paths));
   const WorkFolder work{file + ".part"};
+  Result<std::unique_ptr<env::FileLock>> lock = std::unique_ptr<env::FileLock>{};
+  if (!is_store_folder(files, paths.data_dir)) {
+    QUORATE_RETURN_IF_ERROR(check_member(files, paths));
+    lock = lock_out(migrationpb::QUORATE, files, paths, Access::kRead);
+    QUORATE_RETURN_IF_ERROR(lock);
+  }
   QUORATE_RETURN_IF_ERROR(check_target(files, paths, file, work));
-  const auto lock = lock_out(migrationpb::QUORATE, files, paths, Access::kRead);
-  QUORATE_RETURN_IF_ERROR(lock);
   auto extracted = create_file(files, paths, file, work, progress);
   (void)env::remove_all(files, work.path);  // the next extraction reports what remains
   if (!extracted && extracted.error().code == ErrorCode::kExhausted) {

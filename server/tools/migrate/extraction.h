@@ -23,6 +23,7 @@ struct Extracted {
   std::string store_damage = {};  // why the Raft snapshot was used instead of the store, or empty
 };
 
+// `paths.data_dir` may also be a store that a member has set aside, which is read without a log.
 // Creates `file`, which is complete and durable when it gets its name. Until then, the temporary
 // files are in the folder `file`.part. Requires: `files` are the real files.
 Result<Extracted> extract_snapshot(env::Files& files, const MemberPaths& paths,

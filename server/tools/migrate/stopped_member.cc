@@ -108,6 +108,16 @@ Error damaged_log(const MemberPaths& paths) {
 
 }  // namespace
 
+Result<ReplayedStore> open_store_copy(const std::string& store, const std::string& scratch) {
+  QUORATE_RETURN_IF_ERROR(copy_store(store, scratch));
+  auto copy = std::make_unique<kv::Store>(server::engine_for_restore(scratch));
+  const auto position = copy->open();
+  QUORATE_RETURN_IF_ERROR(position);
+  const auto applied = decode_applied_state(*position);
+  QUORATE_RETURN_IF_ERROR(applied);
+  return ReplayedStore{std::move(copy), applied->last, /*has_whole_log=*/true};
+}
+
 Result<StoppedMember> StoppedMember::open(env::Files& files, const MemberPaths& paths) {
   auto member = open_despite_losses(files, paths);
   QUORATE_RETURN_IF_ERROR(member);

@@ -25,6 +25,9 @@ struct ReplayedStore {
   bool has_whole_log = false;  // false if damage to the log may hide later entries
 };
 
+// Copies a store into the new folder `scratch`, mostly with symbolic links, and opens the copy.
+Result<ReplayedStore> open_store_copy(const std::string& store, const std::string& scratch);
+
 class StoppedMember {
  public:
   // Takes no lock. Fails if the log has lost entries.

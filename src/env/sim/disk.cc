@@ -21,7 +21,7 @@ Random split(std::uint64_t seed, std::uint64_t purpose) {
 
 Error failure(ErrorCode code, const std::string& path) {
   return Error{code, path + (code == ErrorCode::kExhausted ? ": no space left on the device"
-                                                           : ": input/output error")};
+                                                           : ": Input/output error")};
 }
 
 Error off(const std::string& path) { return Error{ErrorCode::kIo, path + ": the machine is off"}; }

@@ -1,0 +1,107 @@
+// The rules that decide how a member starts, and whether it may continue (ADRs 30 to 32). They are
+// pure functions of the member's flags, its files, and the reports of other members. PeerSurvey
+// collects these facts, and Member carries the decision out.
+//
+// A report proves something only under these conditions:
+//
+//     the report shows                       the sender must
+//     that this member is excluded           be a trusted member, and have removed this one
+//     that this member is removed            be a trusted member with a later committed
+//                                            configuration; if this member has never seen itself in
+//                                            a configuration, a majority must report the same one
+//     a store that can repair this one       be a trusted member with a log that is long enough
+//     that the majority is not lost          have this cluster's id, and the address of a voter
+//     an earlier cluster at this peer URL    be a voter there; only a lone founder believes it
+//     that this directory is a leftover      be one of so many foreign members in --initial-cluster
+//                                            that this member can have no majority
+//     a place or a cluster for an empty one  only answer: an empty member has nothing to lose
+//
+// A trusted member is in this member's configuration, and has the incarnation that this member
+// knows. Ids are no proof, because a cluster that is founded or restored again has the same ones.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "quorate/types.h"
+#include "runtime/peers/discovery.h"
+#include "runtime/peers/known_peer_incarnations.h"
+#include "server/config/markers.h"
+#include "server/config/serve_options.h"
+#include "server/config/server_config.h"
+
+namespace quorate::server {
+
+enum class Phase : std::uint8_t {
+  kBeforeOpening,  // the member has not opened its log and its store
+  kBeforeServing,  // the member takes part in Raft, but has not opened its client port
+  kServing,
+};
+
+// The state of the store before the member opens it (store_repair.h).
+struct StoreState {
+  bool is_damaged = false;
+  bool is_outvoted = false;
+  bool has_own_copy = false;  // the member's snapshot and log are verified
+  LogPosition snapshot;       // a copy from another member must contain this entry
+  std::string obstacle;       // why the store cannot be set aside; empty if it can
+};
+
+// What a member knows without asking the others.
+struct LocalState {
+  Phase phase = Phase::kBeforeOpening;
+  Markers markers;
+  KnownPeers known_peers;
+  Configuration configuration;  // the latest one in the log; empty if it is not needed or not known
+  Index configuration_index;
+  StoreState store;
+  std::string force_obstacle;  // why the files do not permit --force-new-cluster; empty if they do
+  bool has_new_files = false;  // the data directory was empty at the start, and is no longer
+  NodeId applicant;            // the id for which an empty member applies with --self-heal
+  Duration open_for{0};        // the time since the member has opened its peer port
+  bool is_leaderless = false;  // the member has had no leader or no place for some seconds
+  // For an applicant, the members that others have reported. For an open member, the nodes whose
+  // handshakes were refused.
+  std::vector<env::Address> more_addresses;
+};
+
+struct PeerQuery {
+  std::vector<env::Address> addresses;
+  Duration timeout{0};
+  GroupId group;
+  std::string application = {};  // encoded; empty unless the member is an applicant
+};
+
+struct Decision {
+  enum class Action : std::uint8_t {
+    kWait,    // ask again soon
+    kFound,   // create the cluster of `config`
+    kJoin,    // join the cluster of `config`
+    kResume,  // continue with the files as they are
+    kRepair,  // set the store aside, and get a new one
+    kForce,   // remove all other members
+    kStop,    // end with an error, and keep the files
+    kLeave,   // end without an error, because the member was removed
+  };
+
+  Action action = Action::kResume;
+  std::string reason = {};  // for kWait and kStop, and for kResume with a damaged store
+  std::optional<ServerConfig> config = {};
+  // The name and the content of a marker that the member writes before it stops.
+  std::optional<std::pair<std::string, std::string>> marker = {};
+};
+
+// Returns whether --force-new-cluster is set, and has not been used up.
+bool wants_force(const ServeOptions& flags, const Markers& markers);
+
+// Returns the request whose answers decide() needs. It may have no addresses.
+PeerQuery plan_query(const ServeOptions& flags, const ServerConfig& config,
+                     const LocalState& local);
+
+Decision decide(const ServeOptions& flags, const ServerConfig& config, const LocalState& local,
+                const std::vector<DiscoveryAnswer>& answers);
+
+}  // namespace quorate::server
