@@ -109,6 +109,24 @@ class Files {
   virtual Result<std::unique_ptr<FileLock>> lock(const std::string& path) = 0;
   // Returns the free space of the file system that contains `path`.
   virtual Result<std::uint64_t> free_bytes(const std::string& path) = 0;
+
+  // ---- Pinned directories (ADR 42). The default functions do nothing, which is right for the
+  // simulator: nothing is mounted or moved there while a process runs.
+
+  // The directory stays pinned while a copy of this object exists. It must not outlive the Files.
+  using Pin = std::shared_ptr<const void>;
+  // Opens a directory. All paths that begin with `directory` then refer to the open directory,
+  // whatever is mounted or moved later. A missing directory stays missing until this object creates
+  // it. Only this object can rename or delete the directory without making check_pins() fail.
+  virtual Result<Pin> pin(const std::string& /*directory*/) { return Pin{}; }
+  // Returns kIo if the path of a pinned directory now leads elsewhere for other processes. Checks
+  // `directory` and its pinned subfolders.
+  virtual Result<void> check_pins(const std::string& /*directory*/) { return {}; }
+  // Returns a path with which other code, such as RocksDB, reaches the same file as this object. It
+  // is valid while the directory is pinned. Returns `path` if it is not pinned, or if /proc is not
+  // mounted. Pass the errors of that code through with_configured_paths(). Requires: the pinned
+  // directory exists.
+  [[nodiscard]] virtual std::string resolve(const std::string& path) { return path; }
 };
 
 // Returns `directory/name`.

@@ -23,6 +23,8 @@ class Descriptor {
 
   [[nodiscard]] int number() const { return number_; }
   [[nodiscard]] bool valid() const { return number_ >= 0; }
+  // Gives up the ownership without closing the descriptor.
+  void release() { number_ = -1; }
 
  private:
   int number_;

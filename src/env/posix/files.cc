@@ -21,6 +21,8 @@
 namespace quorate::env {
 namespace {
 
+using Location = PinnedDirectories::Location;
+
 // The maximum number of buffers for one system call.
 constexpr std::size_t kMaxParts = 256;
 // A large file is deleted in steps of this size. A file system may delay all syncs while it frees
@@ -77,17 +79,31 @@ int uninterrupted(Call call) {
   return result;
 }
 
+// Returns whether the file exists. `flags` are those of fstatat(2).
+bool read_status(const Location& at, struct stat& status, int flags = 0) {
+  return ::fstatat(at.directory, at.name.c_str(), &status, flags) == 0;
+}
+
+// Returns an invalid descriptor after an error, and sets errno.
+Descriptor open_at(const Location& at, int flags) {
+  int number = -1;
+  do {
+    number =
+        ::openat(at.directory, at.name.c_str(), flags | O_CLOEXEC | O_NOCTTY, S_IRUSR | S_IWUSR);
+  } while (number < 0 && errno == EINTR);
+  return Descriptor{number};
+}
+
 // Opens a file for writing if it should be deleted in steps. This is safe only on file systems
 // whose leases detect all other users of a file. On overlayfs, they miss memory mappings.
-Descriptor open_if_large(const std::string& path) {
+Descriptor open_if_large(const Location& at) {
   struct stat status{};
   struct statfs system{};
-  const bool is_large = ::lstat(path.c_str(), &status) == 0 && S_ISREG(status.st_mode) &&
+  const bool is_large = read_status(at, status, AT_SYMLINK_NOFOLLOW) && S_ISREG(status.st_mode) &&
                         status.st_nlink == 1 && status.st_size > kBytesFreedAtOnce;
-  const bool is_safe = is_large && ::statfs(path.c_str(), &system) == 0 &&
+  const bool is_safe = is_large && ::fstatfs(open_at(at, O_PATH).number(), &system) == 0 &&
                        (system.f_type == EXT4_SUPER_MAGIC || system.f_type == XFS_SUPER_MAGIC);
-  return is_safe ? Descriptor{::open(path.c_str(), O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)}
-                 : Descriptor{};
+  return is_safe ? open_at(at, O_WRONLY | O_NOFOLLOW | O_NONBLOCK) : Descriptor{};
 }
 
 // Returns whether the file has no name any more, and is open only through this descriptor. The
@@ -237,9 +253,9 @@ int flags_of(OpenMode how) {
   return O_RDONLY;
 }
 
-bool is_directory(const std::string& path) {
+bool is_directory(const Location& at) {
   struct stat status{};
-  return ::stat(path.c_str(), &status) == 0 && S_ISDIR(status.st_mode);
+  return read_status(at, status) && S_ISDIR(status.st_mode);
 }
 
 // Some file systems do not set d_type. For these, fstatat() reads the type.
@@ -263,16 +279,23 @@ Result<void> done_or_refused(int result, std::string_view what, const std::strin
 
 Result<std::unique_ptr<File>> PosixFiles::open(const std::string& path, OpenMode how) {
   const bool makes = how == OpenMode::kCreate || how == OpenMode::kOverwrite;
-  auto descriptor = open_descriptor(path, flags_of(how), makes ? "create" : "open");
-  QUORATE_RETURN_IF_ERROR(descriptor);
-  return std::unique_ptr<File>{std::make_unique<PosixFile>(std::move(*descriptor), path)};
+  const Location at = pins_.locate(path);
+  Descriptor descriptor = open_at(at, flags_of(how));
+  if (!descriptor.valid()) {
+    return refused(makes ? "create" : "open", path, errno);
+  }
+  return std::unique_ptr<File>{std::make_unique<PosixFile>(std::move(descriptor), path)};
 }
 
 Result<std::vector<DirectoryEntry>> PosixFiles::list(const std::string& directory) {
-  const std::unique_ptr<DIR, int (*)(DIR*)> stream{::opendir(directory.c_str()), &::closedir};
+  const Location at = pins_.locate(directory);
+  Descriptor descriptor = open_at(at, O_RDONLY | O_DIRECTORY);
+  const std::unique_ptr<DIR, int (*)(DIR*)> stream{
+      descriptor.valid() ? ::fdopendir(descriptor.number()) : nullptr, &::closedir};
   if (stream == nullptr) {
     return refused("list", directory, errno);
   }
+  descriptor.release();  // closedir() closes it
   std::vector<DirectoryEntry> entries;
   errno = 0;
   while (const dirent* entry = ::readdir(stream.get())) {
@@ -291,34 +314,49 @@ Result<std::vector<DirectoryEntry>> PosixFiles::list(const std::string& director
 
 bool PosixFiles::exists(const std::string& path) {
   struct stat status{};
-  return ::lstat(path.c_str(), &status) == 0;
+  return read_status(pins_.locate(path), status, AT_SYMLINK_NOFOLLOW);
 }
 
 Result<void> PosixFiles::make_directory(const std::string& path) {
-  if (::mkdir(path.c_str(), S_IRWXU) == 0) {
+  if (is_directory(pins_.locate(path))) {
     return {};
   }
-  const int number = errno;
-  if (number == EEXIST && is_directory(path)) {
+  auto made = pins_.change_names(path, path, [&](const Location& at, const Location& /*same*/) {
+    return done_or_refused(::mkdirat(at.directory, at.name.c_str(), S_IRWXU),
+                           "create the directory", path);
+  });
+  if (!made && is_directory(pins_.locate(path))) {  // another thread or process was faster
     return {};
   }
-  return refused("create the directory", path, number);
+  return made;
 }
 
 void PosixFiles::make_private(const std::string& directory) {
   struct stat status{};
-  if (::stat(directory.c_str(), &status) == 0 && status.st_uid == ::geteuid()) {
-    (void)::chmod(directory.c_str(), S_IRWXU);
+  const Location at = pins_.locate(directory);
+  if (read_status(at, status) && status.st_uid == ::geteuid()) {
+    (void)!::fchmodat(at.directory, at.name.c_str(), S_IRWXU, 0);
   }
 }
 
 Result<void> PosixFiles::rename(const std::string& from, const std::string& to) {
-  return done_or_refused(::rename(from.c_str(), to.c_str()), "rename", from + " to " + to);
+  const std::string paths = from + " to " + to;
+  return pins_.change_names(from, to, [&](const Location& source, const Location& target) {
+    return done_or_refused(
+        ::renameat(source.directory, source.name.c_str(), target.directory, target.name.c_str()),
+        "rename", paths);
+  });
 }
 
 Result<void> PosixFiles::remove(const std::string& path) {
-  const Descriptor large = open_if_large(path);
-  auto removed = done_or_refused(std::remove(path.c_str()), "remove", path);
+  const Descriptor large = open_if_large(pins_.locate(path));
+  auto removed = pins_.change_names(path, path, [&](const Location& at, const Location& /*same*/) {
+    int result = ::unlinkat(at.directory, at.name.c_str(), 0);
+    if (result != 0 && errno == EISDIR) {
+      result = ::unlinkat(at.directory, at.name.c_str(), AT_REMOVEDIR);
+    }
+    return done_or_refused(result, "remove", path);
+  });
   // Syncs the directory first. Otherwise, a power failure could undo the deletion and leave a
   // truncated file.
   if (removed && large.valid() && has_no_other_user(large) && sync_directory(parent_of(path))) {
@@ -328,20 +366,28 @@ Result<void> PosixFiles::remove(const std::string& path) {
 }
 
 Result<void> PosixFiles::link(const std::string& from, const std::string& to) {
-  return done_or_refused(::link(from.c_str(), to.c_str()), "link", from + " to " + to);
+  const std::string paths = from + " to " + to;
+  const Location source = pins_.locate(from);
+  const Location target = pins_.locate(to);
+  return done_or_refused(
+      ::linkat(source.directory, source.name.c_str(), target.directory, target.name.c_str(), 0),
+      "link", paths);
 }
 
 bool PosixFiles::same(const std::string& path, const std::string& other) {
   struct stat one{};
   struct stat two{};
-  return ::stat(path.c_str(), &one) == 0 && ::stat(other.c_str(), &two) == 0 &&
+  return read_status(pins_.locate(path), one) && read_status(pins_.locate(other), two) &&
          one.st_dev == two.st_dev && one.st_ino == two.st_ino;
 }
 
 Result<void> PosixFiles::sync_directory(const std::string& path) {
-  const auto descriptor = open_descriptor(path, O_RDONLY | O_DIRECTORY, "open the directory");
-  QUORATE_RETURN_IF_ERROR(descriptor);
-  if (uninterrupted([&] { return ::fsync(descriptor->number()); }) != 0) {
+  const Location at = pins_.locate(path);
+  const Descriptor descriptor = open_at(at, O_RDONLY | O_DIRECTORY);
+  if (!descriptor.valid()) {
+    return refused("open the directory", path, errno);
+  }
+  if (uninterrupted([&] { return ::fsync(descriptor.number()); }) != 0) {
     // Always kIo, because a retry cannot succeed: the kernel may have dropped the data.
     return Error{ErrorCode::kIo, refused("sync the directory", path, errno).message};
   }
@@ -349,22 +395,27 @@ Result<void> PosixFiles::sync_directory(const std::string& path) {
 }
 
 Result<std::unique_ptr<FileLock>> PosixFiles::lock(const std::string& path) {
-  auto descriptor = open_descriptor(path, O_RDWR | O_CREAT | O_NOFOLLOW, "open the lock file");
-  QUORATE_RETURN_IF_ERROR(descriptor);
+  const Location at = pins_.locate(path);
+  Descriptor descriptor = open_at(at, O_RDWR | O_CREAT | O_NOFOLLOW);
+  if (!descriptor.valid()) {
+    return refused("open the lock file", path, errno);
+  }
   const struct flock whole = whole_file(F_WRLCK);
-  if (::fcntl(descriptor->number(), F_OFD_SETLK, &whole) != 0) {
+  if (::fcntl(descriptor.number(), F_OFD_SETLK, &whole) != 0) {
     if (errno == EAGAIN || errno == EACCES) {
       return invalid(path +
                      " is locked by another process; stop that process, or use another directory");
     }
     return refused("lock", path, errno);
   }
-  return std::unique_ptr<FileLock>{std::make_unique<PosixLock>(std::move(*descriptor))};
+  return std::unique_ptr<FileLock>{std::make_unique<PosixLock>(std::move(descriptor))};
 }
 
 Result<std::uint64_t> PosixFiles::free_bytes(const std::string& path) {
   struct statvfs status{};
-  if (::statvfs(path.c_str(), &status) != 0) {
+  const Location at = pins_.locate(path);
+  const Descriptor descriptor = open_at(at, O_PATH);
+  if (!descriptor.valid() || ::fstatvfs(descriptor.number(), &status) != 0) {
     return refused("determine the free space of", path, errno);
   }
   return static_cast<std::uint64_t>(status.f_bavail) * status.f_frsize;

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "env/files.h"
+#include "env/posix/pinned_directories.h"
 
 namespace quorate::env {
 
@@ -33,6 +34,14 @@ class PosixFiles final : public Files {
   // also fails, and the kernel releases the lock when the process ends.
   Result<std::unique_ptr<FileLock>> lock(const std::string& path) override;
   Result<std::uint64_t> free_bytes(const std::string& path) override;
+  Result<Pin> pin(const std::string& directory) override { return pins_.pin(directory); }
+  Result<void> check_pins(const std::string& directory) override { return pins_.check(directory); }
+  [[nodiscard]] std::string resolve(const std::string& path) override {
+    return pins_.resolve(path);
+  }
+
+ private:
+  PinnedDirectories pins_;
 };
 
 }  // namespace quorate::env

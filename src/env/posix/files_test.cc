@@ -24,6 +24,7 @@
 
 #include "env/posix/child_process_test.h"
 
+#include "env/path_alias.h"
 #include "env/posix/descriptor.h"
 
 namespace quorate::env {
@@ -70,6 +71,57 @@ template <class T>
 ErrorCode code_of(const Result<T>& result) {
   EXPECT_FALSE(result.has_value());
   return result.error().code;
+}
+
+TEST_F(Files, AllCallsStayInAPinnedDirectoryThatWasMoved) {
+  ASSERT_TRUE(files_.make_directory(path("data")).has_value());
+  const auto pin = files_.pin(path("data/"));
+  std::filesystem::rename(path("data"), path("moved"));
+  EXPECT_THAT(error_of(files_.check_pins(path("data"))), HasSubstr(path("data") + " is no longer"));
+
+  EXPECT_EQ(error_of(files_.make_directory(path("data/folder"))), "none");
+  EXPECT_EQ(error_of(replace(files_, path("data//file"), "text")), "none");
+  EXPECT_EQ(error_of(files_.link(path("data/file"), path("data/folder/link"))), "none");
+  EXPECT_TRUE(files_.same(path("data/file"), path("moved/folder/link")));
+  EXPECT_EQ(error_of(remove_all(files_, path("data/folder"))), "none");
+  EXPECT_EQ(error_of(files_.lock(path("data/lock"))), "none");
+  EXPECT_EQ(error_of(files_.free_bytes(path("data"))), "none");
+  EXPECT_TRUE(files_.exists(path("data/file")));
+  EXPECT_THAT(content("data/missing"), HasSubstr(path("data/missing")));
+  make("data-2");
+  EXPECT_TRUE(std::filesystem::exists(path("data-2")));
+
+  const std::string resolved = files_.resolve(path("data/file"));
+  EXPECT_TRUE(std::filesystem::equivalent(resolved, path("moved/file")));
+  EXPECT_EQ(with_configured_paths(resolved + ", " + resolved),
+            path("data/file") + ", " + path("data/file"));
+  const std::string other_descriptor = files_.resolve(path("data")) + "0";
+  EXPECT_EQ(with_configured_paths(other_descriptor), other_descriptor);
+}
+
+TEST_F(Files, APinnedDirectoryIsNotConfusedWithOneThatAppearsLater) {
+  auto pin = files_.pin(path("data"));
+  EXPECT_EQ(error_of(files_.check_pins(path("data"))), "none");
+  std::filesystem::create_directories(path("data/folder"));
+  EXPECT_THAT(error_of(files_.check_pins(path("data"))), HasSubstr("has appeared"));
+  EXPECT_THAT(error_of(files_.make_directory(path("data"))), HasSubstr("has appeared"));
+  EXPECT_THAT(error_of(files_.rename(path("data"), path("other"))), HasSubstr("has appeared"));
+  EXPECT_EQ(code_of(files_.remove(path("data/folder"))), ErrorCode::kNotFound);
+  pin->reset();
+  EXPECT_TRUE(files_.exists(path("data/folder")));
+}
+
+TEST_F(Files, TheOwnerOfAPinMayCreateRenameAndDeleteTheDirectory) {
+  const auto outer = files_.pin(root_);
+  const auto inner = files_.pin(path("store"));
+  EXPECT_EQ(error_of(files_.make_directory(path("store"))), "none");
+  make("store/file", "old");
+  EXPECT_EQ(error_of(files_.rename(path("store"), path("aside"))), "none");
+  EXPECT_FALSE(files_.exists(path("store/file")));
+  EXPECT_EQ(error_of(files_.rename(path("aside"), path("store"))), "none");
+  EXPECT_EQ(content("store/file"), "old");
+  EXPECT_EQ(error_of(remove_all(files_, path("store"))), "none");
+  EXPECT_EQ(error_of(files_.check_pins(root_)), "none");
 }
 
 TEST_F(Files, AWriteIsReadBackAtItsOffset) {
