@@ -113,6 +113,9 @@ class QUORATE_API StateMachine {
   // command, such as creating hard links or copying a small state. The returned function then
   // writes the files into `folder`, which exists and is empty. It may create subfolders and hard
   // links, but no symbolic links. The node syncs the files.
+  //
+  // Here and in restore(), `folder` begins with /proc/PID/fd, so that a later mount cannot redirect
+  // it. Child processes can use it, too. Do not store it: it is valid only while the node is open.
   virtual Result<FinishSnapshot> snapshot(const std::string& folder) = 0;
   // Returns true if the files that snapshot() hard-links never change afterwards. The node then
   // neither reads nor syncs the files that the previous snapshot already contains, and the state

@@ -22,12 +22,19 @@ Result<wal::DataDirectory> take_directory(env::Env& env, const RuntimeOptions& o
 
 Result<NodeStorage> NodeStorage::open(env::Env& env, const RuntimeOptions& options,
                                       RuntimeObserver* observer) {
+  NodeStorage storage;
+  for (const std::string& folder :
+       {options.directory, wal::DataDirectory::log_of(options.directory),
+        wal::DataDirectory::snapshots_of(options.directory)}) {
+    auto pin = env.files().pin(folder);
+    QUORATE_RETURN_IF_ERROR(pin);
+    storage.pins.push_back(std::move(*pin));
+  }
   auto directory = take_directory(env, options);
   QUORATE_RETURN_IF_ERROR(directory);
   // Reads the other files first, so that an invalid one stops the start before the log changes.
   auto known_peers = KnownPeers::load(env.files(), env::join(directory->path(), kKnownPeersFile));
   QUORATE_RETURN_IF_ERROR(known_peers);
-  NodeStorage storage;
   storage.known_peers = std::move(*known_peers);
   storage.snapshots = std::make_unique<wal::SnapshotStore>(env.files(), directory->snapshots());
   QUORATE_RETURN_IF_ERROR(storage.snapshots->check_versions());

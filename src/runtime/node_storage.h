@@ -16,11 +16,12 @@
 namespace quorate {
 
 struct NodeStorage {
-  // Locks and reads the directory. Creates it first if the options permit this. `observer` may be
-  // null.
+  // Pins, locks and reads the directory. Creates it first if the options permit this. `observer`
+  // may be null.
   static Result<NodeStorage> open(env::Env& env, const RuntimeOptions& options,
                                   RuntimeObserver* observer);
 
+  std::vector<env::Files::Pin> pins;  // of the directory and its folders; released last
   std::unique_ptr<wal::Wal> wal;
   std::unique_ptr<Tombstones> tombstones;
   std::unique_ptr<wal::SnapshotStore> snapshots;

@@ -208,6 +208,10 @@ class SnapshotStore {
   void mark_corrupt(GroupId group, const LogPosition& last, const std::string& why);
   // Returns the folder with the files. The caller must verify() them before it restores them.
   [[nodiscard]] std::string files_of(GroupId group, const LogPosition& last) const;
+  // Returns the path with which a state machine reaches a folder of begin() or files_of().
+  [[nodiscard]] std::string resolve(const std::string& folder) const {
+    return files_.resolve(folder);
+  }
   // Deletes a snapshot durably. Succeeds if it does not exist. A snapshot that is being sent is
   // deleted by a later call of finish_removals(), or at the next start.
   Result<void> remove(GroupId group, const LogPosition& last);

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "base/result.h"
+#include "env/path_alias.h"
 #include "quorate/state_machine.h"
 #include "quorate/types.h"
 
@@ -31,14 +32,21 @@ class UserCallbackScope {
   }
 };
 
-// `call` returns a Result. `what` names it in error messages, for example `apply()`.
+// `call` returns a Result. `what` names it in error messages, for example `apply()`. The error
+// shows the configured paths of the folders that the node has passed to a state machine.
 template <class Call>
 auto call_user_code(const char* what, Call&& call) -> decltype(call()) {
   const UserCallbackScope inside;
   try {
-    return std::forward<Call>(call)();
+    auto result = std::forward<Call>(call)();
+    if (!result) {
+      Error error = result.error();
+      error.message = env::with_configured_paths(std::move(error.message));
+      return error;
+    }
+    return result;
   } catch (const std::exception& thrown) {
-    return invalid(std::string{what} + " threw: " + thrown.what());
+    return invalid(std::string{what} + " threw: " + env::with_configured_paths(thrown.what()));
   } catch (...) {
     return invalid(std::string{what} + " threw an exception that is not a std::exception");
   }

@@ -65,8 +65,9 @@ Result<RecoveredReplica> recover(GroupId id, std::unique_ptr<StateMachine> machi
       return RecoveredReplica{{}, {}, error.message};
     }
     const std::string folder = snapshots.files_of(id, snapshot.last);
-    const auto restored = call_user_code(
-        "restore()", [&] { return machine->restore(folder, encode_applied_state(snapshot)); });
+    const auto restored = call_user_code("restore()", [&] {
+      return machine->restore(snapshots.resolve(folder), encode_applied_state(snapshot));
+    });
     if (!restored) {
       const std::string why = "restoring " + folder + ": " + restored.error().message;
       if (restored.error().code != ErrorCode::kCorrupt) {
@@ -138,7 +139,8 @@ Result<RecoveredReplica> begin_replica_from(const InitialSnapshot& initial, Grou
                                         !is_witness, with_origin, *initial.cancelled);
   const auto restore = [&]() -> Result<void> {
     QUORATE_RETURN_IF_ERROR(copied);
-    const std::string folder = snapshots.files_of(group, kInitialSnapshotPosition);
+    const std::string folder =
+        snapshots.resolve(snapshots.files_of(group, kInitialSnapshotPosition));
     QUORATE_RETURN_IF_ERROR(call_user_code(
         "restore()", [&] { return machine->restore(folder, encode_applied_state(copied->meta)); }));
     // A power failure must not bring back an earlier attempt, which has the same index.

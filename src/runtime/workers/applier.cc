@@ -493,7 +493,8 @@ void Applier::restore_snapshot(GroupId group, GroupState& state, const SnapshotM
     return;
   }
   const Result<void> restored = call_user_code("restore()", [&] {
-    return state.open_machine.machine->restore(folder, encode_applied_state(snapshot));
+    return state.open_machine.machine->restore(snapshots_.resolve(folder),
+                                               encode_applied_state(snapshot));
   });
   if (!restored) {
     const bool is_corrupt = restored.error().code == ErrorCode::kCorrupt;
@@ -695,10 +696,11 @@ Result<void> Applier::begin_snapshot(GroupId group, GroupState& state) {
   set_snapshot_interval(state, state.after_bytes);
   state.snapshot_begun = env_.now();
   const auto folder = snapshots_.begin(group, last);
-  auto finish =
-      folder ? call_user_code("snapshot()",
-                              [&] { return state.open_machine.machine->snapshot(folder.value()); })
-             : Result<StateMachine::FinishSnapshot>{folder.error()};
+  const auto snapshot = [&] {
+    return state.open_machine.machine->snapshot(snapshots_.resolve(*folder));
+  };
+  auto finish = folder ? call_user_code("snapshot()", snapshot)
+                       : Result<StateMachine::FinishSnapshot>{folder.error()};
   report_work(MachineWork::kPause, state.snapshot_begun);
   if (!finish) {
     snapshots_.discard(group, last);

@@ -22,6 +22,7 @@ constexpr std::uint64_t kMaxWriteBytes = std::uint64_t{64} << 20U;
 constexpr Duration kIdle = std::chrono::milliseconds{100};
 constexpr Duration kMaxIdle = std::chrono::seconds{3};
 constexpr Duration kBetweenWarnings = std::chrono::hours{1};
+constexpr Duration kBetweenDirectoryChecks = std::chrono::seconds{1};
 
 // Returns the first command in the writes, or null if there is none.
 const Bytes* first_command(std::span<const wal::GroupWrite> writes) {
@@ -155,11 +156,23 @@ std::span<const wal::GroupWrite> LogWriter::next_writes() const {
 std::size_t LogWriter::write() {
   const std::span<const wal::GroupWrite> writes = next_writes();
   must_mark_losses_repaired_ = must_mark_losses_repaired_ && !wal_.mark_losses_repaired();
-  Result<void> done = wal_.write(writes);
+  Result<void> done = check_directory();
+  if (done) {
+    done = wal_.write(writes);
+  }
   if (done) {
     done = sync(writes);
   }
   return check_written(done) ? writes.size() : 0;
+}
+
+Result<void> LogWriter::check_directory() {
+  const Instant now = env_.now();
+  if (now < next_directory_check_) {
+    return {};
+  }
+  next_directory_check_ = now + kBetweenDirectoryChecks;
+  return env_.files().check_pins(wal_.directory().path());
 }
 
 // Returns whether a write has succeeded. Reports the state of the disk if it has changed, and

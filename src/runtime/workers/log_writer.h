@@ -2,7 +2,8 @@
 // one sync, and then notifies the Raft driver of each durable write.
 //
 // If the disk is full, the writer keeps the tasks and tries again. If the disk fails, it never
-// writes again, and reports the failure (rule 11).
+// writes again, and reports the failure (rule 11). It does the same if the path of the node's
+// directory leads elsewhere, because a restart would not find the writes (ADR 42).
 #pragma once
 
 #include <atomic>
@@ -47,6 +48,7 @@ class LogWriter {
  private:
   void work();
   bool write_known_peers();
+  Result<void> check_directory();
   // Writes and syncs the oldest tasks. Returns how many of them are durable now.
   std::size_t write();
   bool check_written(const Result<void>& written);
@@ -67,6 +69,7 @@ class LogWriter {
   std::function<void()> request_maintenance_;
   const Duration election_timeout_;
   Instant next_warning_ = Instant::min();  // when the next slow sync may be logged
+  Instant next_directory_check_ = Instant::min();
   RuntimeObserver* observer_;
   env::Mailbox<wal::GroupWrite> mailbox_;
   env::Mailbox<RepairTask> repair_mailbox_;
