@@ -308,7 +308,8 @@ const ServeFlag kFlags[] = {
     {"initial-cluster-state", kSupported, kValue, "new or existing",
      FlagValue{cluster_state, reader::show<&O::initial_cluster_state>}},
     {"self-heal", kSupported, kSwitch,
-     "with an empty data directory, found or join the cluster, or replace the lost member",
+     "with an empty data directory, found or join the cluster, or replace the lost member; "
+     "needs --peer-trusted-ca-file, unless the peer port is on loopback or a Unix socket",
      reader::truth<&O::self_heal>},
     {"strict-reconfig-check", kSupported, kSwitch,
      "refuse to add or remove a member if the quorum may be lost",

@@ -367,6 +367,34 @@ Result<void> check_peer_certificates(const tls::TlsOptions& peer) {
   return {};
 }
 
+// Returns whether only programs on this host can connect to an address.
+bool is_loopback_or_socket(const env::Address& at) {
+  const bool is_numeric = at.host.find_first_not_of("0123456789.") == std::string::npos;
+  return at.is_path() || at.host == "localhost" || at.host == "::1" ||
+         (is_numeric && at.host.starts_with("127."));
+}
+
+// Refuses --self-heal if another host can reach the peer port without a certificate of a CA. The
+// leader would make this host a member, and send it all keys.
+Result<void> check_self_heal(const ServeOptions& options) {
+  if (!options.self_heal) {
+    return {};
+  }
+  const auto urls = parse_urls("--listen-peer-urls", options.listen_peer_urls);
+  QUORATE_RETURN_IF_ERROR(urls);
+  for (const ListenUrl& url : *urls) {
+    const bool needs_certificate =
+        url.uses_tls && !url.permits_plain_text && !options.peer_tls.trusted_ca.empty();
+    if (!needs_certificate && !is_loopback_or_socket(url.at)) {
+      return invalid(fmt::format(
+          "--self-heal: every host that can reach {} could become a member, and read all keys; use "
+          "only https:// in --listen-peer-urls, with --peer-trusted-ca-file (docs/server/tls.md)",
+          describe(url.at)));
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 // The group's configuration stores addresses without `http://` or `https://`. So a member uses TLS
@@ -381,6 +409,7 @@ Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& c
   const bool peers_use_tls = std::ranges::any_of(listens, is_tls);
   config.peers_permit_plain_text = peers_use_tls && !std::ranges::all_of(listens, is_tls);
   QUORATE_RETURN_IF_ERROR(check_same_schemes(listens));
+  QUORATE_RETURN_IF_ERROR(check_self_heal(options));
   const auto members = parse_cluster(options.initial_cluster);
   Urls others = options.initial_advertise_peer_urls;
   for (const auto& [name, urls] : members ? members.value() : std::map<std::string, Urls>{}) {

@@ -97,6 +97,19 @@ def test_a_leader_without_the_flag_admits_no_member(cluster):
     c.wait_for_log("the leader runs without --self-heal")
 
 
+def test_a_peer_port_that_other_hosts_can_reach_needs_a_ca(cluster):
+    ca = Certificate(cluster.folder, "ca")
+    signed = ca.issue("member", hosts=LOCAL).flags(ca, "--peer-")
+    member, = cluster.define("a", tls=["peer"])
+    plain, tls = (f"{scheme}://0.0.0.0:{member.peer_port}" for scheme in ("http", "https"))
+    for urls, flags in ((plain, []), (f"http://127.0.0.1:1,{plain}", []), ("http://127.example.com:1", []),
+                        (tls, ["--peer-auto-tls"]), (f"{tls},{plain}", signed)):
+        member.flags = ["--self-heal", f"--listen-peer-urls={urls}", *flags]
+        assert not member.try_start() and "could become a member" in member.log(), urls
+    member.flags = ["--self-heal", f"--listen-peer-urls={tls}", *signed]
+    member.start()
+
+
 def test_with_peer_tls_only_a_trusted_host_replaces_a_member(cluster):
     ca, foreign_ca = Certificate(cluster.folder, "ca"), Certificate(cluster.folder, "foreign-ca")
     a, _, c = cluster.start_new("abc", "--self-heal", *ca.issue("member", hosts=LOCAL).flags(ca, "--peer-"), tls=["peer"])

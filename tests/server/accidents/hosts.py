@@ -10,6 +10,7 @@ import time
 from pathlib import Path
 
 from harness import TIMEOUT, background, in_parallel, output_of, run, until
+from harness.certificates import Certificate
 from harness.namespaces import Namespaces, address_of
 from observer import REQUEST_TIMEOUT, Observer, ask
 
@@ -38,6 +39,8 @@ class Hosts(contextlib.ExitStack):
             member.timeouts, member.data = [], cluster.folder / name / "data"
         self.a, self.b, self.c, self.d = cluster.members
         self.self_heal = self_heal and not self.a.is_etcd
+        if self_heal:  # the flag needs a CA for the members
+            self.use_peer_tls()
         self._enabled, self._restarts, self._lock, self._closing = set(), [], threading.Lock(), threading.Event()
 
     def play(self, story):
@@ -72,6 +75,15 @@ class Hosts(contextlib.ExitStack):
                         member.launch()
 
     # ---- The cluster
+
+    def use_peer_tls(self):
+        """Gives all members one certificate for their peer ports, and returns it. Requires: no member has started."""
+        ca = Certificate(self.cluster.folder, "ca")
+        own = ca.issue("member", hosts=[member.host for member in self.cluster.members])
+        for member in self.cluster.members:
+            member.peer_url = member.peer_url.replace("http:", "https:")
+            member.flags += own.flags(ca, "--peer-")
+        return own
 
     def found(self, size=3, *flags):
         """Starts a cluster with some keys, and the observer. Returns the members, the leader first."""

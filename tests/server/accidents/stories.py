@@ -11,7 +11,6 @@ import time
 from dataclasses import dataclass
 
 from harness import background, encoded, output_of, until
-from harness.certificates import Certificate
 from hosts import MARK
 from observer import ask
 
@@ -512,12 +511,8 @@ def removed_member_returns(hosts):
 @accident("A private key becomes readable")
 def readable_key(hosts):
     """The key for TLS between the members gets the mode 0644, as in a Secret of Kubernetes. Then a follower restarts."""
-    ca = Certificate(hosts.cluster.folder, "ca")
-    own = ca.issue("member", hosts=[member.host for member in hosts.cluster.members])
-    for member in hosts.cluster.members:
-        member.peer_url = member.peer_url.replace("http:", "https:")
-    _, follower, _ = hosts.found(3, f"--peer-cert-file={own.pem}", f"--peer-key-file={own.key}",
-                                 f"--peer-trusted-ca-file={ca.pem}")
+    own = hosts.use_peer_tls()
+    _, follower, _ = hosts.found()
     own.key.chmod(0o644)
     hosts.restart(follower)
     if hosts.needs_a_person():
