@@ -371,13 +371,19 @@ struct Console::PendingOverview {
   int missing_reports = 0;
 };
 
-// Reads the store without waiting for a leader, because an operator needs the overview most when
-// there is none.
+// Reads the local store, because an operator needs the overview most when there is no leader. But
+// the member must have caught up once: an older or empty store may not require a login (ADR 22).
 void Console::overview(rpc::Call& call, std::uint32_t max_age,
                        const rpc::TypedReply<OverviewResponse>& answer) {
   loop_.assert_on_loop();
   if (context_.backend.stats().store_is_full()) {
     answer(status_of(fault::kDiskFull));
+    return;
+  }
+  if (!context_.backend.has_caught_up() && context_.backend.leader() == kNoNode) {
+    answer(rpc::Status{rpc::Code::kUnavailable,
+                       "this member has not caught up since its start, and has no leader; start "
+                       "the other members, or use one of them"});
     return;
   }
   const auto identity = identify(context_, call, answer);
@@ -410,9 +416,8 @@ void Console::overview(rpc::Call& call, std::uint32_t max_age,
       }
       loop_.post([this, pending] { collect_reports(pending); });
     };
-    loop_.run([this, identity, reader] {
-      read_store_as(context_, Freshness::kImmediate, identity, reader);
-    });
+    loop_.run(
+        [this, identity, reader] { read_store_as(context_, Freshness::kLocal, identity, reader); });
   });
 }
 

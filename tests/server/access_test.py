@@ -7,13 +7,14 @@ a connection between members.
 import contextlib
 import itertools
 import re
+import shutil
 from dataclasses import dataclass
 
 import grpc
 from google.protobuf import json_format
 
 from harness import ROOT as SOURCES
-from harness import TIMEOUT, free_port
+from harness import TIMEOUT, free_port, in_parallel, until
 from harness.certificates import LOCAL, Certificate, client_context
 from harness.methods import json_routes, methods
 from harness.probes import FRAMES, HttpClient, answers_frame
@@ -261,3 +262,26 @@ def test_each_identity_gets_only_the_answers_of_its_rank(cluster, folder, monkey
     wrong = [line for caller in itertools.product(matrix.identities, matrix.ports) for line in matrix.wrong_answers(*caller)]
     assert not wrong, "\n".join(wrong)
     assert matrix.member.is_running()
+
+
+def test_a_member_with_an_empty_store_serves_no_client_without_a_login(cluster):
+    """The empty store does not know that authentication is enabled, and no leader tells it."""
+    member, _ = cluster.start_new("ab", "--bcrypt-cost=4")
+    member.call("auth/user/add", name="root", password="p")
+    member.call("auth/user/grant", user="root", role="root")
+    member.call("auth/enable")
+    cluster.kill()
+    shutil.rmtree(member.data / "member/store")
+    member.launch()
+    known = methods()
+    with grpc.insecure_channel(f"127.0.0.1:{member.client_port}") as channel:
+        def is_served(name):
+            with contextlib.suppress(grpc.RpcError):
+                request = known[name].parse(METHODS[name][1].replace("$peer", "http://127.0.0.1:1"))
+                return refusal_in(str(known[name].call(channel, [request], 1, (), 1)[0])) == OK
+            return False
+
+        until(lambda: is_served("Health.Check"), "the client port is open")
+        # The status is the exception (ADR 22).
+        names = [name for name, (rank, *_) in METHODS.items() if rank != ANYONE and name != "Maintenance.Status"]
+        assert list(itertools.compress(names, in_parallel(is_served, names))) == []
