@@ -15,6 +15,7 @@
 #include <system_error>
 #include <tuple>
 
+#include "env/posix/files.h"
 #include "server/proto/maintenance.pb.h"
 #include "server/tools/ctl/ctl_commands.h"
 #include "server/tools/ctl/progress_line.h"
@@ -109,7 +110,7 @@ int run_defrag(Context& context) {
 // ---- snapshot
 
 // Writes a snapshot to a file whose name ends in `.part`. finish() checks the SHA-256 at the end of
-// the snapshot, syncs the file, and gives it its final name.
+// the snapshot, syncs the file, gives it its final name, and syncs the folder.
 class SnapshotDownload {
  public:
   explicit SnapshotDownload(std::string path)
@@ -177,6 +178,10 @@ class SnapshotDownload {
       fail(fmt::format("could not rename {} to {}", part_, path_));
     }
     is_done_ = true;
+    if (const auto synced = env::PosixFiles{}.sync_directory(env::parent_of(path_)); !synced) {
+      throw CommandError{kExitIo, fmt::format("{} may not survive a power cut: {}", path_,
+                                              synced.error().message)};
+    }
   }
 
  private:

@@ -230,6 +230,13 @@ def test_flags_of_etcdctl_3_7(cluster, ctl):
     assert output_of(*ctl, "get", "a", f"--auth-jwt-token={token}") == "a\nv"
 
 
+def test_a_saved_snapshot_is_synced_before_its_rename_and_its_folder_afterwards(ctl, folder):
+    trace = folder / "trace"
+    output_of("strace", "-f", "-y", "-o", trace, "-e", "trace=fsync,/^rename", *ctl, "snapshot", "save", "s.db", cwd=folder)
+    calls = re.findall(r"fsync\(\d+<(.*)>|(rename)", trace.read_text())
+    assert ["".join(each) for each in calls] == [f"{folder}/s.db.part", "rename", str(folder)]
+
+
 def test_members_can_be_listed_without_a_leader(cluster, tool):
     for member in cluster.members[1:]:
         member.kill()
