@@ -29,6 +29,7 @@
 #include "env/posix/env.h"
 #include "server/cli/http_port.h"
 #include "server/cli/run_with_log.h"
+#include "server/config/member_folder.h"
 #include "server/config/memory_limit.h"
 #include "server/config/memory_shares.h"
 #include "server/config/serve_options.h"
@@ -217,6 +218,7 @@ class ServerProcess final : private MemberHost {
   // Handles signals until the member has stopped. Returns the exit code, or nullopt if a new member
   // must start.
   std::optional<int> run(const ServerConfig& config, const sigset_t& signals) {
+    Result<void> folders;
     {
       Member member{env_, log_, *this, options_, config};
       while (exit_code_ == kRunning) {
@@ -226,7 +228,18 @@ class ServerProcess final : private MemberHost {
           on_signal(signal, member);
         }
         log_.report_drops(env_.now());
+        if (folders) {
+          folders = check_pinned_folders(options_.data_dir, options_.wal_dir, env_.files());
+        }
+        if (!folders) {
+          member.stop();
+        }
       }
+    }
+    if (!folders) {
+      log_.error("the member has stopped, because a directory has changed",
+                 {{"error", folders.error().message}});
+      return 1;
     }
     if (restarts_ && !has_stop_signal_) {
       return std::nullopt;
@@ -259,6 +272,7 @@ class ServerProcess final : private MemberHost {
     kv::RocksOptions rocks;
     rocks.disk_is_full = settings.on_disk_full;
     rocks.on_fault = settings.on_fault;
+    rocks.pinned_in = &env_.files();
     rocks.max_open_files = store_files();
     rocks.write_buffer_bytes = options_.write_buffer_bytes;
     rocks.block_cache_bytes = options_.block_cache_bytes;
@@ -349,6 +363,14 @@ int serve(ServeOptions options, ServerLog& log) {
   }
   if (auto ready = migrate::make_servable(env, {options.data_dir, options.wal_dir}, log); !ready) {
     return fail(log, ready.error());
+  }
+  // The pins also last through restarts within this process.
+  const auto pins = pin_folders(options.data_dir, options.wal_dir, env.files());
+  if (!pins) {
+    return fail(log, pins.error());
+  }
+  if (!env.files().exists("/proc/self/fd")) {
+    log.warn("/proc is not mounted, so the store could damage a volume that is mounted later");
   }
   while (true) {
     if (const std::optional<int> exit_code = run_member(env, options, log, signals)) {

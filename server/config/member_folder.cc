@@ -27,6 +27,24 @@ std::string recorded_origin(const std::string& store, env::Files& files) {
 
 }  // namespace
 
+Result<std::vector<env::Files::Pin>> pin_folders(const std::string& data_dir,
+                                                 const std::string& wal_dir, env::Files& files) {
+  std::vector<env::Files::Pin> pins;
+  for (const std::string& folder :
+       {member_folder(data_dir), store_folder(data_dir), node_folder(data_dir, wal_dir)}) {
+    const auto pin = files.pin(folder);
+    QUORATE_RETURN_IF_ERROR(pin);
+    pins.push_back(*pin);
+  }
+  return pins;
+}
+
+Result<void> check_pinned_folders(const std::string& data_dir, const std::string& wal_dir,
+                                  env::Files& files) {
+  QUORATE_RETURN_IF_ERROR(files.check_pins(member_folder(data_dir)));
+  return files.check_pins(node_folder(data_dir, wal_dir));
+}
+
 Result<void> record_origin(const std::string& store, const std::string& node, env::Files& files) {
   if (!recorded_origin(store, files).empty()) {
     return {};

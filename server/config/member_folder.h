@@ -10,6 +10,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "base/result.h"
 #include "env/files.h"
@@ -28,6 +29,14 @@ inline std::string store_folder(const std::string& data_dir) {
 inline std::string node_folder(const std::string& data_dir, const std::string& wal_dir) {
   return env::join(wal_dir.empty() ? member_folder(data_dir) : wal_dir, "node");
 }
+
+// Pins the folders `member`, `store` and `node`, which need not exist yet (ADR 42).
+Result<std::vector<env::Files::Pin>> pin_folders(const std::string& data_dir,
+                                                 const std::string& wal_dir, env::Files& files);
+
+// Fails if the path of a pinned folder leads to another directory than at the start.
+Result<void> check_pinned_folders(const std::string& data_dir, const std::string& wal_dir,
+                                  env::Files& files);
 
 // Records in the folder `store` that it belongs to the log in the folder `node`, unless it already
 // has an origin. Creates the folder `store` if necessary.

@@ -565,6 +565,7 @@ Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& e
   ServerConfig config;
   QUORATE_RETURN_IF_ERROR(check_hash_functions());
   QUORATE_RETURN_IF_ERROR(load_root_password(options, env.files(), config));
+  QUORATE_RETURN_IF_ERROR(check_pinned_folders(options.data_dir, options.wal_dir, env.files()));
   QUORATE_RETURN_IF_ERROR(check_restore_is_complete(options, env.files()));
   const auto planned = resolve_members(options, config);
   const std::pair founder{config.cluster, config.self};

@@ -141,7 +141,9 @@ Result<LocalState> Member::read_local_state() {
   return local;
 }
 
+// An applicant whose volume has been mounted in the meantime must not ask for a new id.
 Result<void> Member::ask_again() {
+  QUORATE_RETURN_IF_ERROR(check_pinned_folders(options_.data_dir, options_.wal_dir, env_.files()));
   survey_.ask();
   return {};
 }

@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "server/cluster/membership_rules.h"
-#include "wal/data_directory.h"
 
 namespace quorate::server {
 namespace {
@@ -112,9 +111,6 @@ void PeerSurvey::ask() {
 // A replica that is under repair has no status, so no report can prove anything to it.
 void PeerSurvey::refresh(const std::function<void()>& next) {
   if (backend_ == nullptr) {
-    local_.has_new_files = config_.is_first_start &&
-                           (!wal::DataDirectory::is_unused(env_.files(), config_.node_directory) ||
-                            env_.files().exists(config_.store_directory));
     next();
     return;
   }

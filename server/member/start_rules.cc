@@ -530,12 +530,6 @@ std::optional<Decision> find_local_stop(const ServeOptions& flags, const ServerC
   if (local.markers.contains(marker::kSecondCluster)) {
     return stop(local.markers.at(marker::kSecondCluster));
   }
-  if (local.has_new_files) {
-    return stop(fmt::format(
-        "--data-dir: {} was empty at the start, and now contains files, as after a late mount. "
-        "Start this member again, so that it uses them",
-        flags.data_dir));
-  }
   if (flags.force_new_cluster && config.is_first_start) {
     return stop(
         fmt::format("--force-new-cluster: {} holds no member; to create a new cluster there, leave "

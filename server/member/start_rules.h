@@ -59,7 +59,6 @@ struct LocalState {
   Index configuration_index;
   StoreState store;
   std::string force_obstacle;  // why the files do not permit --force-new-cluster; empty if they do
-  bool has_new_files = false;  // the data directory was empty at the start, and is no longer
   NodeId applicant;            // the id for which an empty member applies with --self-heal
   Duration open_for{0};        // the time since the member has opened its peer port
   bool is_leaderless = false;  // the member has had no leader or no place for some seconds

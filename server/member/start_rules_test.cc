@@ -146,15 +146,13 @@ void called_founder(Facts& f) {
 }
 
 TEST(StartRules, AnEmptyMemberFoundsAClusterUnlessItHasBeenThereBefore) {
-  check(
-      empty,
-      {{"silence", unchanged, kFound},
-       {"the others have founded it", [](Facts& f) { f.answer(2); }, kFound},
-       {"a member knows this one", [](Facts& f) { f.answer(2).known_nodes = {kSelf}; }, kStop,
-        "has already been bootstrapped"},
-       {"another cluster", [](Facts& f) { f.answer(2).cluster = kForeign; }, kStop, "only copy"},
-       {"files have appeared", [](Facts& f) { f.local.has_new_files = true; }, kStop, "late mount"},
-       {"forced", [](Facts& f) { f.flags.force_new_cluster = true; }, kStop, "holds no member"}});
+  check(empty,
+        {{"silence", unchanged, kFound},
+         {"the others have founded it", [](Facts& f) { f.answer(2); }, kFound},
+         {"a member knows this one", [](Facts& f) { f.answer(2).known_nodes = {kSelf}; }, kStop,
+          "has already been bootstrapped"},
+         {"another cluster", [](Facts& f) { f.answer(2).cluster = kForeign; }, kStop, "only copy"},
+         {"forced", [](Facts& f) { f.flags.force_new_cluster = true; }, kStop, "holds no member"}});
 }
 
 TEST(StartRules, AnEmptyMemberJoinsOnlyAtTheUnusedPlaceThatAnOperatorHasAdded) {
@@ -222,13 +220,7 @@ TEST(StartRules, AnApplicantWaitsUntilItIsAdmittedOrAllMembersAreEmpty) {
        {"a cluster exists", [](Facts& f) { f.answer(2); }, kWait, "its leader must admit"},
        {"refused", [](Facts& f) { f.answer(2).data = "no"; }, kWait, "does not admit this member"},
        {"admitted", admit, kJoin},
-       {"not committed", [&](Facts& f) { admit(f).committed = false; }, kWait},
-       {"admitted after a late mount",
-        [&](Facts& f) {
-          admit(f);
-          f.local.has_new_files = true;
-        },
-        kStop, "late mount"}});
+       {"not committed", [&](Facts& f) { admit(f).committed = false; }, kWait}});
 }
 
 TEST(StartRules, AMemberResumesUnlessItHasStoppedForGoodOrIsALeftover) {

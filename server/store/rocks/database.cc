@@ -21,6 +21,7 @@
 #include <utility>
 #include <vector>
 
+#include "env/path_alias.h"
 #include "server/store/record_format.h"
 #include "server/store/rocks/checkpointer.h"
 #include "server/store/rocks/error_policy.h"
@@ -167,7 +168,7 @@ ErrorCode code_of(const rocksdb::Status& status) {
 Error error_of(const char* what, const std::string& folder, const rocksdb::Status& status) {
   std::string why = status.ToString();
   std::ranges::replace(why, '\n', ' ');
-  return {code_of(status), fmt::format("{} {}: {}", what, folder, why)};
+  return {code_of(status), env::with_configured_paths(fmt::format("{} {}: {}", what, folder, why))};
 }
 
 // Checks the checksums of all tables in `folder`, except for files that are also in `known`. A

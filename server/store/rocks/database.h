@@ -16,6 +16,7 @@
 #include <string_view>
 #include <vector>
 
+#include "env/files.h"
 #include "env/mutex.h"
 #include "server/store/storage_engine.h"
 
@@ -38,6 +39,8 @@ struct RocksOptions {
   bool waits_for_room = true;
   // If true, files are written slowly and in small pieces, so that they do not delay the Raft log.
   bool throttles_flushes = true;
+  // The files in which the folder of the engine is pinned, or null.
+  env::Files* pinned_in = nullptr;
   // RocksDB's interface to the operating system. Only the crash tests replace it.
   rocksdb::Env* env = rocksdb::Env::Default();
 };

@@ -138,7 +138,12 @@ class View final : public EngineReader {
 
 Result<void> RocksEngine::open() {
   std::error_code error;
-  fs::create_directories(folder_, error);
+  if (tuning_.pinned_in != nullptr) {
+    QUORATE_RETURN_IF_ERROR(tuning_.pinned_in->make_directory(folder_));
+    folder_ = tuning_.pinned_in->resolve(folder_);
+  } else {
+    fs::create_directories(folder_, error);
+  }
   if (!error) {
     fs::permissions(folder_, fs::perms::owner_all, error);  // other users may access the parent
   }
