@@ -213,7 +213,7 @@ groups:
           runbook: docs/server/monitoring.md#quoratestorefaulty
 
       - alert: QuorateOutvotedStore
-        expr: quorate_outvoted_store{job=~"quorate.*"} == 1
+        expr: quorate_outvoted_stores{job=~"quorate.*"} > 0
         labels:
           severity: warning
         annotations:

@@ -38,6 +38,8 @@ Configuration configuration_of(std::initializer_list<std::uint64_t> voters) {
 // All facts of a decision. At first, member 1 of three restarts, and the others do not answer.
 struct Facts {
   Facts() {
+    local.configuration = configuration_of({1, 2, 3});
+    local.configuration_index = Index{5};
     config.self = kSelf;
     config.cluster = kCluster;
     config.members = Members::of(local.configuration);
@@ -94,7 +96,7 @@ struct Facts {
 
   ServeOptions flags;
   ServerConfig config;
-  LocalState local{.configuration = configuration_of({1, 2, 3}), .configuration_index = Index{5}};
+  LocalState local;
   std::map<std::uint64_t, DiscoveryReport> reports;
 };
 
@@ -265,20 +267,24 @@ TEST(StartRules, ForceActsOnlyWithoutAMajorityAndARefusalUsesItUp) {
 }
 
 TEST(StartRules, ADamagedStoreIsSetAsideOnlyIfAGoodOneIsKnown) {
-  check([](Facts& f) { f.local.store = {.is_damaged = true, .snapshot = {Index{10}, Term{2}}}; },
-        {{"silence", unchanged, kResume, "no other member reports an intact store"},
-         {"its own snapshot", [](Facts& f) { f.local.store.has_own_copy = true; }, kRepair},
-         {"one intact member", [](Facts& f) { f.answer(3); }, kRepair},
-         {"a faulty member", [](Facts& f) { f.answer(3).is_intact = false; }, kResume},
-         {"a short log", [](Facts& f) { f.answer(3).last.index = Index{9}; }, kResume},
-         {"an old log", [](Facts& f) { f.answer(3).last.term = Term{1}; }, kResume},
-         {"a stranger", [](Facts& f) { f.answer(3).incarnation = Incarnation{9}; }, kResume},
-         {"no room",
-          [](Facts& f) {
-            f.answer(3);
-            f.local.store.obstacle = "no room";
-          },
-          kResume, "no room"}});
+  check(
+      [](Facts& f) {
+        f.local.store.is_damaged = true;
+        f.local.store.snapshot = {Index{10}, Term{2}};
+      },
+      {{"silence", unchanged, kResume, "no other member reports an intact store"},
+       {"its own snapshot", [](Facts& f) { f.local.store.has_own_copy = true; }, kRepair},
+       {"one intact member", [](Facts& f) { f.answer(3); }, kRepair},
+       {"a faulty member", [](Facts& f) { f.answer(3).is_intact = false; }, kResume},
+       {"a short log", [](Facts& f) { f.answer(3).last.index = Index{9}; }, kResume},
+       {"an old log", [](Facts& f) { f.answer(3).last.term = Term{1}; }, kResume},
+       {"a stranger", [](Facts& f) { f.answer(3).incarnation = Incarnation{9}; }, kResume},
+       {"no room",
+        [](Facts& f) {
+          f.answer(3);
+          f.local.store.obstacle = "no room";
+        },
+        kResume, "no room"}});
 }
 
 TEST(StartRules, AnOutvotedStoreIsNeverUsedAgain) {

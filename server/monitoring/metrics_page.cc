@@ -118,11 +118,12 @@ void add_repairs(PrometheusWriter& text, const ServerStats::Values& values) {
   }
   text.gauge("quorate_store_under_repair", "1 while this member replaces its store by a copy.",
              values.store_is_under_repair);
-  text.begin("quorate_outvoted_store", MetricKind::kGauge,
-             "1 for each outvoted store that this member keeps until an operator deletes it.");
-  for (const std::string& folder : values.outvoted_stores) {
-    text.add(true, label("folder", folder));
-  }
+  const std::vector<std::string>& outvoted = values.outvoted_stores;
+  text.begin(
+      "quorate_outvoted_stores", MetricKind::kGauge,
+      "Outvoted stores that wait for an operator to delete them. The label names the oldest.");
+  text.add(static_cast<double>(outvoted.size()),
+           label("folder", outvoted.empty() ? "" : outvoted.front()));
 }
 
 void add_measures(PrometheusWriter& text, NodeId self, const ServerStats::Values& values) {

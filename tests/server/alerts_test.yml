@@ -479,7 +479,7 @@ tests:
   - name: QuorateOutvotedStore fires while a member keeps such a store
     interval: 1m
     input_series:
-      - {series: 'quorate_outvoted_store{job="quorate", instance="a", folder="store.outvoted-7"}', values: '1x20'}
+      - {series: 'quorate_outvoted_stores{job="quorate", instance="a", folder="store.outvoted-7"}', values: '1x20'}
     alert_rule_test:
       - alertname: QuorateOutvotedStore
         eval_time: 20m
@@ -488,10 +488,10 @@ tests:
             exp_annotations:
               summary: a keeps the outvoted store store.outvoted-7.
               runbook: docs/server/monitoring.md#quorateoutvotedstore
-  - name: QuorateOutvotedStore does not fire after the store is deleted
+  - name: QuorateOutvotedStore does not fire without such a store
     interval: 1m
     input_series:
-      - {series: 'quorate_outvoted_store{job="quorate", instance="a", folder="store.outvoted-7"}', values: '1x10 stale'}
+      - {series: 'quorate_outvoted_stores{job="quorate", instance="a", folder=""}', values: '0x20'}
     alert_rule_test:
       - {alertname: QuorateOutvotedStore, eval_time: 20m, exp_alerts: []}
 

@@ -1,5 +1,6 @@
 """Tests members whose log or store is damaged, outdated, or different from those of the others."""
 
+import contextlib
 import re
 import shutil
 import urllib.request
@@ -30,6 +31,11 @@ def test_a_member_serves_watches_and_leases_after_the_repair_of_its_log(cluster)
     assert repaired.call("lease/keepalive", ID=7)["result"]["TTL"] == "60"
 
 
+def is_listening(member):
+    with contextlib.suppress(OSError):
+        return member.page("/livez") == "ok"
+
+
 def test_the_log_of_a_member_with_an_older_copy_of_its_directory_contains_only_the_cause(cluster, folder):
     one, _, old = cluster.start_new("abc")
     old.stop()
@@ -42,6 +48,7 @@ def test_the_log_of_a_member_with_an_older_copy_of_its_directory_contains_only_t
     (folder / "copy").rename(old.data)
     old.launch()
     old.wait_for_log("its directory is an older copy")
+    until(lambda: is_listening(old))
     assert old.try_put("k", "w")[0] != 200
     # Each attempt to publish the member begins with a read. When the second read fails, the first attempt has ended.
     failed_reads = "etcd_server_read_indexes_failed_total"
@@ -121,14 +128,14 @@ def test_a_member_with_other_keys_is_outvoted_before_it_serves_and_keeps_its_sto
 
     # The old store can be read while the member runs.
     kept, = c.data.glob("member/store.outvoted-*")
-    assert c.metric(f'quorate_outvoted_store{{folder="{kept}"}}') == 1
+    assert c.metric(f'quorate_outvoted_stores{{folder="{kept}"}}') == 1
     output_of(quorate, "snapshot", "extract", kept, folder / "kept.snap")
     restored, = cluster.define("r")
     output_of(*restored.restore_command(folder / "kept.snap"))
     restored.start()
     assert restored.get("k") == f"value {list(stores).index(position)}"
     shutil.rmtree(kept)
-    until(lambda: "quorate_outvoted_store{" not in c.page("/metrics"))
+    until(lambda: 'quorate_outvoted_stores{folder=""} 0' in c.page("/metrics"))
 
 
 def assert_is_repaired(member, why, value):
@@ -315,4 +322,4 @@ def test_a_member_with_a_corrupt_store_ends(cluster):
         assert try_to_compare(member)[0] == 503
         assert "error" in next(messages)
     assert member.wait_for_exit() == 1
-    assert "no longer takes part in its cluster" in member.log()
+    assert "The store is damaged, and all its files are kept" in member.log()

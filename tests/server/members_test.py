@@ -101,7 +101,7 @@ def remove_two_members(cluster):
     leader = cluster.leader()
     cluster.remove(leader)
     assert leader.wait_for_exit() == 0 and REMOVED in leader.log()
-    assert_refused(leader, "To take part again, add it anew")
+    assert_refused(leader, "To take part again, add the member anew")
     until(lambda: cluster.try_etcdctl("put", "k", "y").returncode == 0)
 
     down = cluster.followers()[0]
