@@ -3,6 +3,7 @@
 
 #include <cstdlib>
 #include <filesystem>
+#include <future>
 
 #include "tests/support/api_fixture.h"
 
@@ -11,11 +12,20 @@ namespace {
 
 using testing::ApiTest;
 using ::testing::HasSubstr;
-using testing::Tally;
 
 TEST_F(ApiTest, ANodeWhoseDirectoryIsSwappedStopsAndLeavesTheNewOneUnchanged) {
   namespace fs = std::filesystem;
-  begin_cluster(1);
+  members_ = {new_member(1)};
+  NodeOptions options = options_of(members_[0], Start::kNewCluster);
+  std::promise<std::string> failure;
+  options.on_event = [&failure](const NodeEvent& event) {
+    if (event.kind == NodeEvent::Kind::kDiskFailed) {
+      failure.set_value(event.text);
+    }
+  };
+  auto opened = open(options);
+  ASSERT_TRUE(opened.has_value()) << opened.error().message;
+  nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
   add(1);
   fs::rename(directory_ / "1", directory_ / "moved");
   fs::create_directories(directory_ / "1/snapshots");
@@ -24,7 +34,7 @@ TEST_F(ApiTest, ANodeWhoseDirectoryIsSwappedStopsAndLeavesTheNewOneUnchanged) {
   while (node(1).group().propose("1").get().done()) {
     ++acknowledged;
   }
-  EXPECT_THAT(describe(node(1).group().propose("1").get()),
+  EXPECT_THAT(failure.get_future().get(),
               HasSubstr((directory_ / "1").string() + " is no longer the directory"));
   stop(1);
   EXPECT_EQ(fs::remove_all(directory_ / "1"), 2U);  // the directory, and its empty folder
@@ -34,9 +44,18 @@ TEST_F(ApiTest, ANodeWhoseDirectoryIsSwappedStopsAndLeavesTheNewOneUnchanged) {
 }
 
 TEST_F(ApiTest, TheFolderOfASnapshotFollowsItsDirectoryButErrorsShowTheConfiguredPath) {
-  class Mover final : public Tally {
+  class Mover final : public StateMachine {
    public:
     explicit Mover(std::filesystem::path parent) : parent_(std::move(parent)) {}
+    Result<std::string> open() override { return std::string{}; }
+    Result<void> apply(std::span<const Command> batch, std::string_view /*position*/,
+                       std::vector<Result<std::string>>& results) override {
+      results.resize(results.size() + batch.size(), std::string{});
+      return {};
+    }
+    Result<void> restore(const std::string& /*folder*/, std::string_view /*position*/) override {
+      return {};
+    }
     Result<FinishSnapshot> snapshot(const std::string& folder) override {
       std::filesystem::rename(parent_ / "1", parent_ / "moved");
       const bool is_found = std::system(("test -d " + folder).c_str()) == 0;
