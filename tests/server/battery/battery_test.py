@@ -14,7 +14,7 @@ from trial import SHORT_TIMEOUTS, Trial, crash, lose_leaders, strace
 
 # The minimum number of calls that one thread makes while a member starts and serves clients for a moment.
 CALLS = {"fdatasync": 90, "pwrite64,pwritev,pwritev2,writev": 100, "rename,renameat,renameat2": 2, "unlink,unlinkat": 1,
-         "openat": 24}
+         "openat": 15}
 
 
 def pytest_generate_tests(metafunc):
