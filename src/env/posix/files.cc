@@ -181,9 +181,14 @@ class PosixFile final : public File {
     return {};
   }
 
+  // Drops the file from the page cache after a failure. ext4 keeps the pages whose write has
+  // failed, and forgets that their blocks are only reserved. If the next process wrote these pages
+  // again, its sync would succeed, but the blocks would read as zeros after a reboot.
   Result<void> sync() override {
     if (uninterrupted([&] { return ::fdatasync(descriptor_.number()); }) != 0) {
-      return refused("sync", path_, errno);
+      const int error = errno;
+      ::posix_fadvise(descriptor_.number(), 0, 0, POSIX_FADV_DONTNEED);
+      return refused("sync", path_, error);
     }
     return {};
   }

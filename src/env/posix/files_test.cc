@@ -6,6 +6,7 @@
 #include <linux/filter.h>
 #include <linux/magic.h>
 #include <linux/seccomp.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
@@ -166,27 +167,29 @@ TEST_F(Files, ResizeExtendsAndTruncatesAFile) {
   EXPECT_EQ(content("a"), std::string("123\0\0", 5));
 }
 
-// Resizes a file on a thread on which fallocate() fails with `error`.
-Result<void> resize_while_fallocate_fails(File& file, std::uint64_t size, unsigned error) {
-  const auto resize = [&] {
+// Runs `action` on a thread on which a system call fails with `error`.
+template <class Action>
+Result<void> while_call_fails(unsigned system_call, unsigned error, Action action) {
+  const auto run = [&] {
     std::array<sock_filter, 4> steps{
         {BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
-         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_fallocate, 0, 1),
+         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, system_call, 0, 1),
          BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | error),
          BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)}};
     const sock_fprog filter{steps.size(), steps.data()};
     EXPECT_EQ(::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), 0);
     EXPECT_EQ(::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter), 0);
-    return file.resize(size);
+    return action();
   };
-  return std::async(std::launch::async, resize).get();
+  return std::async(std::launch::async, run).get();
 }
 
 TEST_F(Files, AFileGrowsIfTheFileSystemCannotReserveSpaceButNotIfItIsFull) {
   const auto file = make("a", "123");
-  EXPECT_EQ(code_of(resize_while_fallocate_fails(*file, 5, ENOSPC)), ErrorCode::kExhausted);
+  const auto grow = [&] { return file->resize(5); };
+  EXPECT_EQ(code_of(while_call_fails(SYS_fallocate, ENOSPC, grow)), ErrorCode::kExhausted);
   EXPECT_EQ(content("a"), "123");
-  EXPECT_TRUE(resize_while_fallocate_fails(*file, 5, EOPNOTSUPP).has_value());
+  EXPECT_TRUE(while_call_fails(SYS_fallocate, EOPNOTSUPP, grow).has_value());
   EXPECT_EQ(content("a"), std::string("123\0\0", 5));
 }
 
@@ -248,6 +251,33 @@ TEST_F(Files, AFullDiskIsReportedAsExhausted) {
 TEST_F(Files, AFailedSyncIsReported) {
   const auto full = files_.open("/dev/full", OpenMode::kWrite);
   EXPECT_EQ(code_of(full.value()->sync()), ErrorCode::kIo);
+}
+
+// Returns whether the first page of a file is in the page cache.
+bool is_cached(const std::string& path) {
+  const Descriptor file{::open(path.c_str(), O_RDONLY | O_CLOEXEC)};
+  void* const page = ::mmap(nullptr, 1, PROT_READ, MAP_SHARED, file.number(), 0);
+  unsigned char state = 0;
+  EXPECT_EQ(::mincore(page, 1, &state), 0);
+  ::munmap(page, 1);
+  return (state & 1U) != 0;
+}
+
+TEST_F(Files, AFailedSyncDropsTheFileFromThePageCache) {
+  // The usual directory may be in memory, where the cache is the only copy.
+  struct statfs system{};
+  if (::statfs("/var/tmp", &system) != 0 || system.f_type != EXT4_SUPER_MAGIC) {
+    GTEST_SKIP() << "/var/tmp is not on ext4";
+  }
+  const std::string name = "/var/tmp" + root_.substr(root_.rfind('/'));
+  const auto file = files_.open(name, OpenMode::kCreate);
+  EXPECT_TRUE(file.value()->write(0, "123").has_value());
+  const auto sync = [&] { return file.value()->sync(); };
+  EXPECT_TRUE(sync().has_value());
+  EXPECT_TRUE(is_cached(name));
+  EXPECT_EQ(code_of(while_call_fails(SYS_fdatasync, EIO, sync)), ErrorCode::kIo);
+  EXPECT_FALSE(is_cached(name));
+  std::filesystem::remove(name);
 }
 
 TEST_F(Files, ADirectoryListsItsNamesInOrder) {
