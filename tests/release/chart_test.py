@@ -33,7 +33,7 @@ BAD_VALUES = {"replicas=0": "replicas", "replicas=three": "replicas", "replicaCo
               "storage.size=8m": "size", "storage.folder=..": "folder", "auth.password=secret": "password",
               "image.repository=": "Set image.repository", "extraArgs={--data-dir=/tmp}": "Remove --data-dir",
               "extraArgs={--force-new-cluster}": "Remove --force-new-cluster", "backup.retention=7d": "retention",
-              "restore.enabled=true,restore.at=5": "Set storage.folder",
+              "initialClusterState=old": "initialClusterState", "restore.enabled=true,restore.at=5": "Set storage.folder",
               "restore.enabled=true,storage.folder=new": "either restore.at or",
               "restore.enabled=true,storage.folder=new,restore.at=5,restore.snapshot=a.db": "either restore.at or",
               "restore.enabled=true,storage.folder=new,restore.at=10m": "a fixed moment"}
@@ -348,12 +348,41 @@ def test_the_default_cluster_needs_no_command_after_accidents(release):
         release.helm("install")
         writer.check("a new installation on the old volumes", 3)
 
-    # Two members with empty volumes do not found a second cluster, and the third stays alive.
+
+def set_force_new_cluster(value):
+    kubectl("patch configmap quorate -p", json.dumps({"data": {"ETCD_FORCE_NEW_CLUSTER": value}}))
+
+
+def test_one_volume_is_enough_for_a_recovery_and_no_second_cluster_is_founded(release):
+    release.helm("install")
+    release.wait_for_rollout(3)
+    containers = release.containers()
+    release.upgrade("initialClusterState=existing")
+    release.wait_for_rollout(3)
+    assert release.containers() == containers
+    release.put("key", "kept")
+
+    # Two members with empty volumes wait, and the third stays alive.
     release.delete_volumes(1, 2)
     for number in (1, 2):
         release.wait_for_log(number, "waits for its place")
     poll("no pod is ready", lambda: not ready_addresses(Client(release.host), "quorate"))
-    assert "written/" in release.etcdctl(0, "get --prefix written/ --keys-only --consistency=s")
+    assert "kept" in release.etcdctl(0, "get key --consistency=s")
+
+    set_force_new_cluster("true")
+    delete("pod/quorate-0")
+    poll("the forced member is ready", lambda: ready_addresses(Client(release.host), "quorate"))
+    set_force_new_cluster(None)
+    release.wait_for_rollout(3)
+    delete("pod/quorate-0")
+    release.wait_for_rollout(3)
+    assert release.values_of("key") == ["kept"] * 3
+
+    kubectl("scale statefulset quorate --replicas=0")
+    delete(*(f"pvc/data-quorate-{number}" for number in range(3)))
+    kubectl("scale statefulset quorate --replicas=3")
+    for number in range(3):
+        release.wait_for_log(number, "founds none")
 
 
 def check_that_shrinking_is_refused(release):
@@ -388,7 +417,7 @@ def test_more_replicas_add_members_and_fewer_are_refused_until_members_are_remov
         writer.check("shrinking to three members", 3)
         check_refusal(release.upgrade("replicas=2", check=False), "The cluster has 3 members")
 
-        release.upgrade("replicas=4")
+        release.upgrade("replicas=4", "initialClusterState=existing")
         release.wait_for_log(3, "member add")
         release.change_members("add quorate-3 --peer-urls https://quorate-3.quorate-peers.default.svc:2380", "added to cluster")
         writer.check("growing again", 4)

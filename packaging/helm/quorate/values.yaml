@@ -13,6 +13,9 @@ replicas: 3
 # Lets the API server refuse a lower number, too, such as that of `kubectl scale`, `helm rollback`
 # or Argo CD. This needs Kubernetes 1.30, and the right to create a ValidatingAdmissionPolicy.
 guardReplicas: true
+# With `new`, the members found an empty cluster whenever all their volumes are empty. Set `existing`
+# when the pods are ready for the first time. They then wait for their data instead.
+initialClusterState: new
 
 storage:
   size: 8Gi

@@ -4,7 +4,7 @@
   {{- $pod := printf "%s-%d" $name . }}
   {{- $members = append $members (printf "%s=https://%s.%s:2380" $pod $pod (include "quorate.domain" $)) }}
 {{- end -}}
-# The list of members is not in the StatefulSet, so that adding a member restarts no other.
+# These settings are not in the StatefulSet, so that changing them restarts no member.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -17,3 +17,6 @@ metadata:
     quorate/restoring: {{ quote .Values.restore.enabled }}
 data:
   ETCD_INITIAL_CLUSTER: {{ join "," $members }}
+  {{- if eq .Values.storage.folder "quorate" }}
+  ETCD_INITIAL_CLUSTER_STATE: {{ .Values.initialClusterState | default "new" }}
+  {{- end }}
