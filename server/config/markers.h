@@ -23,7 +23,8 @@ inline constexpr const char* kSecondCluster = "second-cluster";
 std::string overruled(NodeId origin);
 // The member was restored or converted as the only voter of its cluster.
 inline constexpr const char* kRestoredAlone = "restored-alone";
-// --force-new-cluster has no effect until the member has started without it. The file says why.
+// --force-new-cluster has no effect until the member has started without it. The file is empty, so
+// that it fits on a full disk.
 inline constexpr const char* kIgnoreForce = "ignore-force";
 // The store has a fault, and is still in its place (member/store_repair.h).
 inline constexpr const char* kStoreFault = "store-fault";

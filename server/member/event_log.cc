@@ -73,27 +73,6 @@ void EventLog::failure(const Error& error, bool has_started) {
   }
 }
 
-void EventLog::forced(std::size_t removed_members) {
-  if (removed_members == 0) {
-    log_.warn("--force-new-cluster: this member was the only one already");
-  } else {
-    log_.warn(
-        "--force-new-cluster: this member is the only one from now on; the other members were "
-        "removed, and must not be started again",
-        {{"removed", removed_members}});
-  }
-}
-
-void EventLog::force_is_ignored(const ServeOptions& options, const std::string& why) {
-  const std::string command = "quorate log force-new-cluster " +
-                              (options.wal_dir.empty() ? options.data_dir : options.wal_dir) +
-                              " --i-have-lost-the-majority";
-  log_.warn(
-      "--force-new-cluster is ignored until this member has started once without it; remove the "
-      "flag. To force this member now, stop it, and run the command",
-      {{"reason", why}, {"command", command}});
-}
-
 void EventLog::damaged_store_is_kept(const std::string& why) {
   log_.error("this member keeps its damaged store, and uses it as far as it can",
              {{"reason", why}});

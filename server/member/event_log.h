@@ -40,8 +40,6 @@ class EventLog {
   void starting(const ServeOptions& options, const ServerConfig& config);
   void ready(const ServeOptions& options, const ServerConfig& config);
   void failure(const Error& error, bool has_started);
-  void forced(std::size_t removed_members);
-  void force_is_ignored(const ServeOptions& options, const std::string& why);
   void damaged_store_is_kept(const std::string& why);
   void publishing_failed(const rpc::Status& status, bool is_expected);
   // Logs the failed calls of all methods at the debug level. Requires: no call has started yet.

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "runtime/repair/force_new_cluster.h"
 #include "server/member/call_trace.h"
+#include "server/member/force_flag.h"
 #include "server/member/publishing.h"
 #include "server/member/repair_history.h"
 #include "server/member/root_password.h"
@@ -109,36 +109,14 @@ Backend& Member::backend() {
 // ---- Starting
 
 Result<void> Member::discover() {
-  auto local = read_local_state();
-  QUORATE_RETURN_IF_ERROR(local);
-  if (const auto why = local->markers.find(marker::kIgnoreForce); why != local->markers.end()) {
-    if (options_.force_new_cluster) {
-      events_.force_is_ignored(options_, why->second);
-    } else {
-      QUORATE_RETURN_IF_ERROR(remove_marker(env_.files(), config_.node_directory, why->first));
-    }
-  }
-  return survey_.begin(std::move(*local));
-}
-
-Result<LocalState> Member::read_local_state() {
   env::Files& files = env_.files();
-  LocalState local;
-  auto markers = read_markers(files, config_.node_directory);
+  const auto markers = read_markers(files, config_.node_directory);
   QUORATE_RETURN_IF_ERROR(markers);
-  local.markers = std::move(*markers);
+  LocalState local;
+  local.markers = *markers;
+  QUORATE_RETURN_IF_ERROR(prepare_force(files, log_, options_, config_, local));
   QUORATE_RETURN_IF_ERROR(repair_.inspect(local, runtime_options_of(options_, config_, files).log));
-  if (wants_force(options_, local.markers) && !config_.is_first_start) {
-    const auto configuration = check_has_store(files, config_.node_directory).and_then([&] {
-      return read_configuration(files, config_.node_directory, kStoreGroup);
-    });
-    if (configuration) {
-      local.configuration = *configuration;
-    } else {
-      local.force_obstacle = configuration.error().message;
-    }
-  }
-  return local;
+  return survey_.begin(std::move(local));
 }
 
 // An applicant whose volume has been mounted in the meantime must not ask for a new id.
@@ -165,15 +143,15 @@ Result<void> Member::on_decision(const Decision& decision) {
       QUORATE_RETURN_IF_ERROR(repair_.set_store_aside());
       return open();
     case Decision::Action::kForce:
-      QUORATE_RETURN_IF_ERROR(force_alone());
+      QUORATE_RETURN_IF_ERROR(remove_other_members(env_.files(), log_, config_));
       return open();
     case Decision::Action::kLeave:
       return on_removed();
     case Decision::Action::kStop:
       break;
   }
-  if (decision.marker) {
-    record(decision.marker->first, decision.marker->second);
+  if (decision.is_second_cluster) {
+    record(marker::kSecondCluster, decision.reason);
   }
   return invalid(decision.reason);
 }
@@ -195,19 +173,6 @@ Result<void> Member::begin_as(const ServerConfig& config) {
   return open();
 }
 
-// After a crash before the marker is stored, the flag acts again. That is harmless, because the
-// member has not served in between.
-Result<void> Member::force_alone() {
-  QUORATE_ASSERT(state_ == State::kDiscovering && !config_.is_first_start);
-  const auto forced = force_new_cluster(env_.files(), config_.node_directory);
-  if (!forced) {
-    record(marker::kIgnoreForce, "it has failed");
-    return Error{forced.error().code, "--force-new-cluster: " + forced.error().message};
-  }
-  events_.forced(forced->front().before.members().size() - 1);
-  return write_marker(env_.files(), config_.node_directory, marker::kIgnoreForce, "it has acted");
-}
-
 // Writes a marker just before the member stops, so a failure can only be logged.
 void Member::record(const std::string& name, const std::string& text) {
   if (const auto done = write_marker(env_.files(), config_.node_directory, name, text); !done) {
@@ -225,6 +190,8 @@ Result<void> Member::open() {
   if (config_.is_first_start) {
     grace_ends_at_ = env_.now() + kGracePeriod;
     QUORATE_RETURN_IF_ERROR(create_data_directory(options_, config_, env_));
+  } else if (!env_.files().exists(member_folder(options_.data_dir))) {  // only --wal-dir is left
+    QUORATE_RETURN_IF_ERROR(make_directories(env_.files(), member_folder(options_.data_dir)));
   }
   RuntimeOptions runtime = runtime_options_of(options_, config_, env_.files());
   host_.adjust(runtime);
@@ -294,8 +261,8 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
           {{"member", other}});
     } else {
       log_.error(
-          "the store of another voter differs from this member's; the member that a majority "
-          "contradicts will replace its store",
+          "the store of another voter differs from this member's, and no majority has decided; "
+          "save a snapshot of both members, and start the others",
           {{"member", other}});
     }
   };

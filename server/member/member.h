@@ -83,11 +83,9 @@ class Member {
 
   // ---- Starting, in this order
   Result<void> discover();
-  Result<LocalState> read_local_state();
   Result<void> ask_again();
   Result<void> on_decision(const Decision& decision);
   Result<void> begin_as(const ServerConfig& config);
-  Result<void> force_alone();
   void record(const std::string& name, const std::string& text);
   Result<void> open();
   void make_backend(Duration request_deadline, const MemberHost::TraceWriter& trace);

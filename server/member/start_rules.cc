@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -392,18 +393,15 @@ std::string find_refusal(const ServerConfig& config, const LocalState& local,
   return local.force_obstacle;
 }
 
-// A refusal uses the flag up. Otherwise, it would act with old data at some later start.
 Decision decide_force(const ServerConfig& config, const LocalState& local, const Answers& answers) {
   const std::string refusal = find_refusal(config, local, answers);
   if (refusal.empty()) {
     return {Action::kForce};
   }
-  Decision refused = stop(fmt::format(
+  return stop(fmt::format(
       "--force-new-cluster: {}. Remove the flag. Later starts ignore it, until this member has "
       "started once without it",
       refusal));
-  refused.marker = {marker::kIgnoreForce, "it has been refused"};
-  return refused;
 }
 
 // ---- Another cluster
@@ -449,7 +447,7 @@ Decision stop_for_second_cluster(const ServerConfig& config, NodeId origin,
       "and add it to the other cluster (etcdctl member add, --initial-cluster-state=existing)",
       cause, env::join(config.node_directory, marker::kSecondCluster),
       env::join(config.node_directory, marker::overruled(origin)), first_step));
-  decision.marker = {marker::kSecondCluster, decision.reason};
+  decision.is_second_cluster = true;
   return decision;
 }
 
@@ -531,10 +529,10 @@ std::optional<Decision> find_local_stop(const ServeOptions& flags, const ServerC
     return stop(local.markers.at(marker::kSecondCluster));
   }
   if (flags.force_new_cluster && config.is_first_start) {
-    return stop(
-        fmt::format("--force-new-cluster: {} holds no member; to create a new cluster there, leave "
-                    "out the flag",
-                    flags.data_dir));
+    return stop(fmt::format(
+        "--force-new-cluster: {} holds no member. Remove the flag, because it would act as soon as "
+        "a missing volume returns",
+        flags.data_dir));
   }
   return std::nullopt;
 }

@@ -23,7 +23,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "quorate/types.h"
@@ -53,7 +52,7 @@ struct StoreState {
 // What a member knows without asking the others.
 struct LocalState {
   Phase phase = Phase::kBeforeOpening;
-  Markers markers;
+  Markers markers;  // as they were when the member started
   KnownPeers known_peers;
   Configuration configuration;  // the latest one in the log; empty if it is not needed or not known
   Index configuration_index;
@@ -89,8 +88,7 @@ struct Decision {
   Action action = Action::kResume;
   std::string reason = {};  // for kWait and kStop, and for kResume with a damaged store
   std::optional<ServerConfig> config = {};
-  // The name and the content of a marker that the member writes before it stops.
-  std::optional<std::pair<std::string, std::string>> marker = {};
+  bool is_second_cluster = false;  // the stop lasts until an operator overrules it
 };
 
 // Returns whether --force-new-cluster is set, and has not been used up.

@@ -20,6 +20,7 @@ constexpr ClusterId kCluster{77};
 constexpr ClusterId kForeign{78};
 constexpr NodeId kSelf{1};
 constexpr NodeId kApplicant{99};
+constexpr bool kLasts = true;  // Decision::is_second_cluster
 
 env::Address address_of(std::uint64_t member) { return {"host" + std::to_string(member), 1}; }
 
@@ -105,7 +106,7 @@ struct Row {
   std::function<void(Facts&)> change;
   Decision::Action action;
   const char* reason = "";
-  const char* marker = "";
+  bool is_second_cluster = false;
 };
 
 void check(const std::function<void(Facts&)>& situation, const std::vector<Row>& rows) {
@@ -117,7 +118,7 @@ void check(const std::function<void(Facts&)>& situation, const std::vector<Row>&
     const Decision decision = facts.decision();
     EXPECT_EQ(decision.action, row.action) << decision.reason;
     EXPECT_THAT(decision.reason, HasSubstr(row.reason));
-    EXPECT_EQ(decision.marker ? decision.marker->first : "", row.marker);
+    EXPECT_EQ(decision.is_second_cluster, row.is_second_cluster);
     EXPECT_EQ(decision.config.has_value(), row.action == kFound || row.action == kJoin);
   }
 }
@@ -254,15 +255,14 @@ TEST(StartRules, AMemberResumesUnlessItHasStoppedForGoodOrIsALeftover) {
         kResume}});
 }
 
-TEST(StartRules, ForceActsOnlyWithoutAMajorityAndARefusalUsesItUp) {
+TEST(StartRules, ForceActsOnlyWithoutAMajority) {
   check([](Facts& f) { f.flags.force_new_cluster = true; },
         {{"silence", unchanged, kForce},
          {"foreign hosts", &Facts::answer_as_foreigners, kForce},
-         {"a majority", [](Facts& f) { f.answer(2); }, kStop, "not lost", marker::kIgnoreForce},
+         {"a majority", [](Facts& f) { f.answer(2); }, kStop, "not lost"},
          {"another member was forced", [](Facts& f) { f.answer_as_forced(2); }, kStop,
-          "already continues", marker::kIgnoreForce},
-         {"no store", [](Facts& f) { f.local.force_obstacle = "why"; }, kStop, "why",
-          marker::kIgnoreForce},
+          "already continues"},
+         {"no store", [](Facts& f) { f.local.force_obstacle = "why"; }, kStop, "why"},
          {"used up", [](Facts& f) { f.local.markers[marker::kIgnoreForce]; }, kResume}});
 }
 
@@ -297,7 +297,7 @@ TEST(StartRules, OnlyATrustedMemberCanExcludeThisOne) {
   check([](Facts& f) { f.local.phase = Phase::kBeforeServing; },
         {{"silence", unchanged, kResume},
          {"excluded", [](Facts& f) { f.answer_as_forced(2); }, kStop, "was forced to continue",
-          marker::kSecondCluster},
+          kLasts},
          {"another incarnation",
           [](Facts& f) { f.answer_as_forced(2).incarnation = Incarnation{9}; }, kResume},
          {"interrupted", [](Facts& f) { f.answer(2).excluded_nodes = {kSelf}; }, kResume},
@@ -318,26 +318,26 @@ TEST(StartRules, ALoneFounderStopsForAClusterWithAMemberAtItsPeerUrl) {
     f.config.is_first_start = true;
     f.local.phase = Phase::kBeforeServing;
   };
-  check(called_founder,
-        {{"a lost disk", [](Facts& f) { f.answer(2).known_nodes = {kSelf}; }, kStop,
-          "may have lost its data", marker::kSecondCluster},
-         {"a wrong enlargement", [](Facts& f) { f.answer(2); }, kStop, "founded by mistake",
-          marker::kSecondCluster},
-         {"no member at its URL", [](Facts& f) { f.answer_without_self(2); }, kResume},
-         {"a mistyped member add", mistyped_add, kResume},
-         {"added, but founds",
-          [&](Facts& f) {
-            mistyped_add(f);
-            first_start(f);
-          },
-          kStop, "meant to join", marker::kSecondCluster},
-         {"callers get time", first_start, kWait},
-         {"callers have had time",
-          [&](Facts& f) {
-            first_start(f);
-            f.local.open_for = std::chrono::seconds{2};
-          },
-          kResume}});
+  check(
+      called_founder,
+      {{"a lost disk", [](Facts& f) { f.answer(2).known_nodes = {kSelf}; }, kStop,
+        "may have lost its data", kLasts},
+       {"a wrong enlargement", [](Facts& f) { f.answer(2); }, kStop, "founded by mistake", kLasts},
+       {"no member at its URL", [](Facts& f) { f.answer_without_self(2); }, kResume},
+       {"a mistyped member add", mistyped_add, kResume},
+       {"added, but founds",
+        [&](Facts& f) {
+          mistyped_add(f);
+          first_start(f);
+        },
+        kStop, "meant to join", kLasts},
+       {"callers get time", first_start, kWait},
+       {"callers have had time",
+        [&](Facts& f) {
+          first_start(f);
+          f.local.open_for = std::chrono::seconds{2};
+        },
+        kResume}});
 }
 
 TEST(StartRules, AMemberWithoutALeaderLeavesOnlyAfterALaterCommittedConfiguration) {

@@ -28,6 +28,7 @@ constexpr std::int64_t kMaxRepairsPerDay = 3;
 constexpr std::int64_t kSecondsPerDay = 86'400;
 
 constexpr std::array<std::string_view, 3> kFaultNames{"unreadable", "damaged", "outvoted"};
+constexpr std::string_view kDamagedPrefix = "store.damaged";
 constexpr std::string_view kOutvotedPrefix = "store.outvoted-";
 
 // The marker of a fault contains its date, its kind and its reason, separated by spaces. An invalid
@@ -51,8 +52,28 @@ std::optional<StoreFault> recorded_fault(const Markers& markers) {
 
 // ---- Files
 
-std::string damaged_store(const ServerConfig& config) {
-  return config.store_directory + ".damaged";
+// Returns the stores that were set aside under a name with this prefix.
+Result<std::vector<std::string>> old_stores(env::Files& files, const ServerConfig& config,
+                                            std::string_view prefix) {
+  const std::string member = env::parent_of(config.store_directory);
+  const auto entries = files.list(member);
+  QUORATE_RETURN_IF_ERROR(entries);
+  std::vector<std::string> folders;
+  for (const env::DirectoryEntry& entry : *entries) {
+    if (entry.name.starts_with(prefix)) {
+      folders.push_back(env::join(member, entry.name));
+    }
+  }
+  return folders;
+}
+
+// Returns `path`, with a number at its end if it exists already.
+std::string unused_path(env::Files& files, const std::string& path) {
+  std::string unused = path;
+  for (int number = 2; files.exists(unused); ++number) {
+    unused = fmt::format("{}-{}", path, number);
+  }
+  return unused;
 }
 
 // Deletes a folder, so that a crash leaves either all of it or nothing under its name.
@@ -64,6 +85,15 @@ Result<void> discard_folder(env::Files& files, const std::string& folder) {
     QUORATE_RETURN_IF_ERROR(files.sync_directory(env::parent_of(folder)));
   }
   return env::remove_all(files, trash);
+}
+
+Result<void> finish_repair(env::Files& files, const ServerConfig& config) {
+  const auto folders = old_stores(files, config, kDamagedPrefix);
+  QUORATE_RETURN_IF_ERROR(folders);
+  for (const std::string& folder : *folders) {
+    QUORATE_RETURN_IF_ERROR(env::remove_all(files, folder));
+  }
+  return remove_marker(files, config.node_directory, marker::kStoreRepair);
 }
 
 // Appends the paths of all files below a folder. Skips folders that cannot be listed.
@@ -178,7 +208,7 @@ Result<void> StoreRepair::inspect(LocalState& local, const wal::WalOptions& opti
 }
 
 // The member's own snapshots repeat a difference, and contain nothing that the outvoted store
-// lacks. If an unfinished repair has set a damaged store aside already, that one is the original.
+// lacks.
 Result<void> StoreRepair::set_store_aside() {
   QUORATE_ASSERT(health() == StoreHealth::kDamaged && is_fault_recorded_);
   env::Files& files = env_.files();
@@ -186,21 +216,19 @@ Result<void> StoreRepair::set_store_aside() {
   const auto lock = wal::DataDirectory::open(files, node, config_.cluster, config_.self);
   QUORATE_RETURN_IF_ERROR(lock);
   QUORATE_RETURN_IF_ERROR(add_to_repair_history(files, config_, as_repair()));
-  const std::string member = env::parent_of(config_.store_directory);
-  std::string aside = damaged_store(config_);
+  QUORATE_RETURN_IF_ERROR(write_marker(files, node, marker::kStoreRepair, ""));
+  std::string name{kDamagedPrefix};
   if (fault_->kind == FaultKind::kOutvoted) {
-    aside = env::join(member, fmt::format("{}{}", kOutvotedPrefix, fault_->date));
+    name = fmt::format("{}{}", kOutvotedPrefix, fault_->date);
     QUORATE_RETURN_IF_ERROR(discard_folder(files, lock->snapshots()));
-  } else if (files.exists(aside)) {
-    QUORATE_RETURN_IF_ERROR(discard_folder(files, config_.store_directory));
   }
+  const std::string member = env::parent_of(config_.store_directory);
+  const std::string aside = unused_path(files, env::join(member, name));
   if (files.exists(config_.store_directory)) {
     QUORATE_RETURN_IF_ERROR(files.rename(config_.store_directory, aside));
   }
   QUORATE_RETURN_IF_ERROR(files.sync_directory(member));
-  QUORATE_RETURN_IF_ERROR(
-      files.rename(env::join(node, marker::kStoreFault), env::join(node, marker::kStoreRepair)));
-  QUORATE_RETURN_IF_ERROR(files.sync_directory(node));
+  QUORATE_RETURN_IF_ERROR(remove_marker(files, node, marker::kStoreFault));
   log_.warn("this member has set its store aside, and builds a new one",
             {{"reason", fault_->reason}, {"old-store", aside}});
   fault_.reset();
@@ -316,10 +344,7 @@ void StoreRepair::on_caught_up() {
   if (!std::exchange(is_under_repair_, false)) {
     return;
   }
-  const auto finished = discard_folder(env_.files(), damaged_store(config_)).and_then([this] {
-    return remove_marker(env_.files(), config_.node_directory, marker::kStoreRepair);
-  });
-  if (finished) {
+  if (const auto finished = finish_repair(env_.files(), config_); finished) {
     log_.info("the store is repaired");
   } else {
     log_.warn("the store is repaired, but the old one is kept until the next start",
@@ -337,19 +362,12 @@ StoreHealth StoreRepair::health() const {
 }
 
 std::vector<std::string> StoreRepair::outvoted_stores() {
-  std::vector<std::string> folders;
   if (!may_have_outvoted_stores_) {
-    return folders;
+    return {};
   }
-  const std::string member = env::parent_of(config_.store_directory);
-  const auto entries = env_.files().list(member);
-  for (const auto& entry : entries.value_or(std::vector<env::DirectoryEntry>{})) {
-    if (entry.name.starts_with(kOutvotedPrefix)) {
-      folders.push_back(env::join(member, entry.name));
-    }
-  }
-  may_have_outvoted_stores_ = !entries || !folders.empty();
-  return folders;
+  const auto folders = old_stores(env_.files(), config_, kOutvotedPrefix);
+  may_have_outvoted_stores_ = !folders || !folders->empty();
+  return folders.value_or(std::vector<std::string>{});
 }
 
 std::int64_t StoreRepair::date_now() const {

@@ -288,6 +288,17 @@ def test_a_member_repairs_a_store_whose_files_are_all_zeroed(cluster):
     assert a.get("k") == "v"
 
 
+def test_a_member_that_has_only_its_wal_dir_left_gets_a_new_store(cluster, folder):
+    a, _, _ = cluster.define("abc")
+    a.flags.append(f"--wal-dir={folder}/wal")
+    cluster.start()
+    a.put("k", "v")
+    a.kill()
+    shutil.rmtree(a.data)
+    a.start()
+    assert a.get("k") == "v"
+
+
 def test_the_only_member_does_not_touch_a_store_that_it_cannot_rebuild(cluster):
     member = cluster.start_single()
     put_into_a_table(member)

@@ -486,6 +486,22 @@ TEST_F(DamagedStores, AllMembersRebuildTheirStoresFromTheirOwnSnapshots) {
   }
 }
 
+TEST_F(DamagedStores, ASecondFaultDuringARepairDeletesNoStore) {
+  kill_all_and_damage({follower});
+  machine(follower).start();
+  for (int fault = 0; fault < 2; ++fault) {
+    world.run_for(std::chrono::seconds{3});
+    machine(follower).kill();
+    ASSERT_TRUE(machine(follower).disk().damage_somewhere("/store/image"));
+    machine(follower).start();
+  }
+  world.run_for(std::chrono::seconds{3});
+  EXPECT_THAT(files_of(follower, "/store.damaged"),
+              testing::Contains(testing::EndsWith("/image")).Times(3));
+  machine(leader).start();
+  expect_repair(follower, "damaged", 3);
+}
+
 TEST_F(DamagedStores, AStoreStaysInItsPlaceUntilAnotherMemberCanReplaceIt) {
   kill_all_and_damage({follower});
   ASSERT_TRUE(machine(follower).disk().damage_somewhere("/files/"));

@@ -350,8 +350,12 @@ TEST(SecondCluster, APowerFailureAtAnyMomentOfTheForcingLeavesOneCluster) {
     hosts.start_forced(1);
     ASSERT_TRUE(hosts.until([&] { return forced.down() || hosts.member(1) != nullptr; }));
     has_served = !forced.down();
-    if (!has_served) {
+    if (!has_served) {  // the attempt may have used the flag up
+      hosts.setup(1).forces_new_cluster = false;
       hosts.start(1);
+      ASSERT_TRUE(hosts.ever_serves(1));
+      hosts.power_off(1);
+      hosts.start_forced(1);
       ASSERT_TRUE(hosts.writes(1));
       hosts.start(2);
       ASSERT_TRUE(hosts.stops(2));
@@ -421,6 +425,21 @@ TEST(SecondCluster, TheFlagIsRefusedUntilTheMajorityIsLost) {
   hosts.start_forced(3);
   ASSERT_TRUE(hosts.stops(3));
   EXPECT_THAT(hosts.error(3), HasSubstr("n1:7000 already continues without this one"));
+}
+
+TEST(SecondCluster, AnInterruptedAttemptUsesTheFlagUp) {
+  Hosts hosts;
+  hosts.found({1, 2, 3});
+  for (const int host : {1, 2, 3}) {
+    hosts.power_off(host);
+  }
+  hosts.world().network().isolate(hosts.machine(1));
+  hosts.start_forced(1);
+  hosts.world().run_for(1s);
+  hosts.power_off(1);
+  hosts.start(1);
+  ASSERT_TRUE(hosts.ever_serves(1));
+  EXPECT_EQ(hosts.voters(1), 3U);
 }
 
 TEST(SecondCluster, TheFlagActsAgainOnlyAfterAStartWithoutIt) {

@@ -187,9 +187,8 @@ Result<void> create_node_directory(env::Env& env, ClusterId cluster, NodeId self
   QUORATE_RETURN_IF_ERROR(directory);
   // Restored members do not know each other's incarnations, so an exclusion would not stop them.
   const bool is_alone = configuration.voters.size() == 1;
-  QUORATE_RETURN_IF_ERROR(write_marker(env.files(), path,
-                                       is_alone ? marker::kRestoredAlone : marker::kIgnoreForce,
-                                       "this member has been restored or converted"));
+  QUORATE_RETURN_IF_ERROR(write_marker(
+      env.files(), path, is_alone ? marker::kRestoredAlone : marker::kIgnoreForce, ""));
   const SnapshotMeta meta{kSnapshotPosition, configuration, kSnapshotPosition.index};
   wal::SnapshotStore snapshots{env.files(), directory->snapshots()};
   const auto folder = snapshots.begin(kStoreGroup, meta.last);
