@@ -14,8 +14,8 @@ quorate_module(sim_runtime
   DEPS sim_env explorer runtime library transport wal raft wire env base)
 quorate_module(sim_server
   FOLDERS sim/server
-  LONG StoreCluster.Under*
-  DEPS sim_env sim_runtime explorer member server server_grpc server_proto runtime raft store base)
+  LONG StoreCluster.Under*:Recovery.Under*
+  DEPS sim_env sim_runtime explorer member server server_grpc server_proto runtime wal raft store base)
 
 quorate_module(bench FOLDERS bench DEPS library runtime env_posix raft wal transport wire env base)
 quorate_module(bench_fleet FOLDERS bench/fleet DEPS bench grpc_client server_http server_proto env_tls env_posix env base)

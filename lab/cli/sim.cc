@@ -22,6 +22,7 @@
 #include "lab/sim/runtime/cluster.h"
 #include "lab/sim/runtime/liveness.h"
 #include "lab/sim/server/cluster.h"
+#include "lab/sim/server/recovery_run.h"
 #include "server/cli/command_helpers.h"
 
 namespace quorate::cli {
@@ -110,6 +111,10 @@ simenv::RunReport run_server(const Arguments& arguments, std::uint64_t seed) {
   setup.only_faults = all_or(arguments.faults);
   setup.trace = arguments.sink;
   setup.trace_format = arguments.json ? TraceFormat::kJson : TraceFormat::kText;
+  if (seed % 5 == 3 && setup.faults && setup.members >= 3) {
+    setup.self_heals = seed % 2 == 1;
+    return storesim::RecoveryRun{setup}.run_with_random_faults();
+  }
   simenv::RunReport report = run_store(setup);
   if (!setup.faults || !simenv::is_timeout_too_short({}, setup.delays)) {
     check_success_rate(report);

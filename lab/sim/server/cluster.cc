@@ -62,9 +62,7 @@ class StoreRun {
       faults_.add("restarts during a repair", 2,
                   [this](simenv::Faults::Fault& fault) { interrupt_repair(fault); });
       shared_.disks_can_fail = true;
-    }
-    if (setup.disk_faults && !setup.self_heals) {
-      stores_.add_faults_to(faults_, !setup.replaces_members && setup.members % 2 == 1);
+      stores_.add_faults_to(faults_, /*may_differ=*/false);
     }
     if (setup.self_heals) {
       // A majority survives only one member that loses data.

@@ -40,7 +40,7 @@ void LostVolumes::lose(simenv::Machine& machine, simenv::Faults::Fault& fault) {
     return;
   }
   ++losses_[&machine];
-  const Volume old = exchange(machine, std::make_shared<simenv::SimulatedDisk>(0));
+  const Volume old = exchange_volume(machine, std::make_shared<simenv::SimulatedDisk>(0), shared_);
   if (was_complete && fault.random.one_in(2)) {
     with_two_volumes_.insert(&machine);
     const Duration length = fault.random.between(Duration{0}, kLongestReturn);
@@ -53,21 +53,21 @@ void LostVolumes::lose(simenv::Machine& machine, simenv::Faults::Fault& fault) {
 // The member on the old volume continues if it was not replaced yet, and stops otherwise.
 void LostVolumes::bring_back(simenv::Machine& machine, const Volume& old, Duration length) {
   shared_.may_be_removed.insert(machine.name());
-  const Volume replacement = exchange(machine, old);
+  const Volume replacement = exchange_volume(machine, old, shared_);
   world_.after(length, [this, &machine, replacement] {
     counts_["old volumes that have stopped"] += shared_.have_left.erase(machine.name());
-    exchange(machine, replacement);
+    exchange_volume(machine, replacement, shared_);
     shared_.may_be_removed.erase(machine.name());
     with_two_volumes_.erase(&machine);
   });
 }
 
-LostVolumes::Volume LostVolumes::exchange(simenv::Machine& machine, const Volume& next) {
+Volume exchange_volume(simenv::Machine& machine, const Volume& next, Shared& shared) {
   machine.kill();
   const Volume previous = std::make_shared<simenv::SimulatedDisk>(0);
   previous->copy_from(machine.disk());
   machine.disk().copy_from(*next);
-  shared_.have_published.erase(machine.name());
+  shared.have_published.erase(machine.name());
   machine.start();
   return previous;
 }

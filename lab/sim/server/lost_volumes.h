@@ -14,6 +14,11 @@
 
 namespace quorate::storesim {
 
+using Volume = std::shared_ptr<simenv::SimulatedDisk>;
+
+// Restarts the machine with other files, and returns its previous files.
+Volume exchange_volume(simenv::Machine& machine, const Volume& next, Shared& shared);
+
 class LostVolumes {
  public:
   LostVolumes(simenv::World& world, Shared& shared) : world_(world), shared_(shared) {}
@@ -25,12 +30,8 @@ class LostVolumes {
   [[nodiscard]] const std::map<std::string, std::size_t>& counts() const { return counts_; }
 
  private:
-  using Volume = std::shared_ptr<simenv::SimulatedDisk>;
-
   void lose(simenv::Machine& machine, simenv::Faults::Fault& fault);
   void bring_back(simenv::Machine& machine, const Volume& old, Duration length);
-  // Restarts the machine with other files, and returns its previous files.
-  Volume exchange(simenv::Machine& machine, const Volume& next);
   [[nodiscard]] bool is_incomplete(const simenv::Machine& machine) const;
   [[nodiscard]] std::size_t count_incomplete() const;
 

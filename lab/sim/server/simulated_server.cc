@@ -14,20 +14,29 @@ constexpr Duration kPollInterval = std::chrono::milliseconds{10};
 constexpr Duration kRestartDelay = std::chrono::seconds{1};
 constexpr std::uint64_t kMaxImage = std::uint64_t{1} << 30U;
 
+// The name of the fact that only a differing store has.
+constexpr std::string_view kOutsideFact = "outside";
+
+// Returns an error while the disk cannot read the store.
+using CheckDisk = std::function<Result<void>()>;
+
 // A view whose reads sometimes take time. So the applier writes, compacts and installs snapshots in
 // the middle of a long read, as it does beside real threads.
 class SlowView final : public kv::EngineReader {
  public:
-  SlowView(std::shared_ptr<const kv::EngineReader> view, simenv::Machine& machine)
-      : view_(std::move(view)), machine_(machine) {}
+  SlowView(std::shared_ptr<const kv::EngineReader> view, simenv::Machine& machine,
+           CheckDisk check_disk)
+      : view_(std::move(view)), machine_(machine), check_disk_(std::move(check_disk)) {}
 
   [[nodiscard]] Result<std::optional<Bytes>> get(std::string_view key) const override {
     pass_time();
+    QUORATE_RETURN_IF_ERROR(check_disk_());
     return view_->get(key);
   }
   [[nodiscard]] Result<void> scan(std::string_view from, std::string_view to,
                                   Visit visit) const override {
     pass_time();
+    QUORATE_RETURN_IF_ERROR(check_disk_());
     return view_->scan(from, to, visit);
   }
 
@@ -41,6 +50,7 @@ class SlowView final : public kv::EngineReader {
 
   const std::shared_ptr<const kv::EngineReader> view_;
   simenv::Machine& machine_;
+  const CheckDisk check_disk_;
   const simenv::SimulatedThread* const applier_ = machine_.event_queue().running;
 };
 
@@ -59,8 +69,18 @@ class SimulatedEngine final : public kv::MemoryEngine {
     QUORATE_RETURN_IF_ERROR(files_.sync_directory(env::parent_of(settings_.directory)));
     return MemoryEngine::open();
   }
+  [[nodiscard]] Result<std::optional<Bytes>> get(std::string_view key) const override {
+    QUORATE_RETURN_IF_ERROR(check_disk_());
+    return MemoryEngine::get(key);
+  }
+  [[nodiscard]] Result<void> scan(std::string_view from, std::string_view to,
+                                  Visit visit) const override {
+    QUORATE_RETURN_IF_ERROR(check_disk_());
+    return MemoryEngine::scan(from, to, visit);
+  }
   [[nodiscard]] std::optional<Bytes> get_cached(std::string_view key) const override {
-    if (machine_.random().one_in(reads_per_miss_)) {
+    if (machine_.random().one_in(reads_per_miss_) ||
+        shared_.unreadable_stores.contains(&machine_)) {
       return std::nullopt;
     }
     return MemoryEngine::get_cached(key);
@@ -76,14 +96,29 @@ class SimulatedEngine final : public kv::MemoryEngine {
   }
   Result<std::shared_ptr<const kv::EngineReader>> view() override {
     return std::shared_ptr<const kv::EngineReader>{
-        std::make_shared<SlowView>(MemoryEngine::view().value(), machine_)};
+        std::make_shared<SlowView>(MemoryEngine::view().value(), machine_, check_disk_)};
   }
 
  private:
+  // Returns a function that a view may keep longer than the engine exists. The function does not
+  // read the image, because the store holds locks under which no simulated time may pass.
+  [[nodiscard]] CheckDisk make_disk_check() const {
+    return [&files = files_, &shared = shared_, &machine = machine_, report = settings_.on_fault,
+            image = env::join(settings_.directory, kImageFile)]() -> Result<void> {
+      if (!shared.unreadable_stores.contains(&machine) || !files.exists(image)) {
+        return {};
+      }
+      const Error error{ErrorCode::kIo, image + ": Input/output error"};
+      report(error);
+      return error;
+    };
+  }
+
   env::Files& files_;
   const server::MemberHost::StoreSettings settings_;
   simenv::Machine& machine_;
   Shared& shared_;
+  const CheckDisk check_disk_ = make_disk_check();
   // One of this many values is not cached. Some processes find none of them.
   const std::uint64_t reads_per_miss_ = machine_.random().between(1, 8);
 };
@@ -158,6 +193,10 @@ void Recorder::applied(kv::AppliedBatch& applied) {
   while (shared_.stalled_store == &machine && !machine.down()) {
     machine.busy(kPollInterval);
   }
+  if (!store_->settings().fact(kOutsideFact).empty()) {  // a snapshot can spread the difference
+    shared_.has_differing_store = true;
+    shared_.may_reject_store.insert(name_);
+  }
   note_events(applied);
   note_hash(applied);
   shared_.ledger.note_compaction(applied.compacted);
@@ -188,7 +227,8 @@ void Recorder::note_events(const kv::AppliedBatch& applied) {
 void Recorder::note_hash(const kv::AppliedBatch& applied) {
   constexpr std::int64_t kInterval = 10;
   const std::int64_t revision = applied.revision / kInterval * kInterval;
-  if (revision <= std::max(hashed_, applied.compacted)) {
+  if (revision <= std::max(hashed_, applied.compacted) ||
+      shared_.unreadable_stores.contains(&world_.machine(name_))) {
     return;
   }
   hashed_ = revision;
@@ -261,7 +301,7 @@ void SimulatedServer::restart(Duration downtime) {
 
 void SimulatedServer::apply_outside_of_log() {
   const std::string command =
-      kv::encode({server::server_caller(), kv::FactRequest{"outside", setup_.machine}});
+      kv::encode({server::server_caller(), kv::FactRequest{kOutsideFact, setup_.machine}});
   backend().read_store(server::Freshness::kImmediate, [command](const rpc::Status& status,
                                                                 kv::Store* store) {
     const std::string_view commands[] = {command};
@@ -291,8 +331,8 @@ void SimulatedServer::on_stopped(const Result<void>& result) {
     }
   } else if (!result) {
     downtime_ = kRestartDelay;
-    if (result.error().message.find("the store is outvoted") != std::string::npos ||
-        result.error().message.find("two clusters") != std::string::npos) {
+    shared_.last_errors[setup_.machine] = result.error().message;
+    if (result.error().message.find("two clusters") != std::string::npos) {
       shared_.note(setup_.machine + ": " + result.error().message);  // no fault excuses this
     } else if (needs_identity_ && may_be_removed) {
       shared_.have_left.insert(setup_.machine);
@@ -343,8 +383,8 @@ void SimulatedServer::adjust(RuntimeOptions& options) {
   needs_identity_ = false;
   QUORATE_ASSERT(options.id == setup_.id || setup_.self_heals);
   setup_.id = options.id;
-  if (setup_.self_heals && options.create && shared_.have_had_a_term.contains(options.id)) {
-    shared_.note(setup_.machine + " has lost its disk, but starts under an id that may have voted");
+  if (options.create && shared_.have_had_a_term.contains(options.id)) {
+    on_reused_id();
   }
   if (setup_.self_heals && shared_.on_identity) {
     shared_.on_identity(setup_.machine, options.id);
@@ -353,6 +393,15 @@ void SimulatedServer::adjust(RuntimeOptions& options) {
   options.snapshots.after_bytes = setup_.snapshot_after_bytes;
   options.core.compaction_tail = 20;
   options.deadline = setup_.request_deadline;
+}
+
+// With --self-heal, a member founds a cluster only if all other members are empty, too.
+void SimulatedServer::on_reused_id() {
+  if (setup_.self_heals && shared_.had_no_volume.size() < setup_.members.all().size()) {
+    shared_.note(setup_.machine + " has lost its disk, but starts under an id that may have voted");
+  } else if (shared_.had_no_volume.contains(setup_.machine)) {
+    shared_.has_second_founding = true;
+  }
 }
 
 void SimulatedServer::adjust_settings(server::ServiceSettings& limits) {

@@ -39,10 +39,17 @@ struct Shared {
   std::size_t snapshots_installed = 0;
   std::size_t unanswered_calls = 0;  // calls that a stopping member has not answered
   std::map<const simenv::Machine*, SimulatedServer*> servers;  // including those that still start
-  const simenv::Machine* stalled_store = nullptr;  // the machine whose store applies nothing
-  const simenv::Machine* failing_store = nullptr;  // the machine whose next write finds damage
-  std::set<std::string> may_reject_store;          // machines whose store may be faulty
+  const simenv::Machine* stalled_store = nullptr;      // the machine whose store applies nothing
+  const simenv::Machine* failing_store = nullptr;      // the machine whose next write finds damage
+  std::set<std::string> may_reject_store;              // machines whose store may be faulty
+  std::set<const simenv::Machine*> unreadable_stores;  // their disks fail reads of the store
   std::size_t stores_rejected = 0;
+  bool has_differing_store = false;     // a store has applied a command outside of the log
+  std::set<std::string> had_no_volume;  // machines that have started with an empty mount point
+  // Such a machine has founded the cluster again. Revisions and terms repeat from then on, so
+  // note() ignores all further problems.
+  bool has_second_founding = false;
+  std::map<std::string, std::string> last_errors;  // with which the process on a machine has ended
   std::set<std::string> may_be_removed;  // machines whose removal an operator has requested
   std::set<std::string> have_left;       // machines whose member has stopped because of its removal
   std::set<std::string> have_published;  // machines whose member has caught up and published itself
@@ -55,7 +62,7 @@ struct Shared {
 
   [[nodiscard]] bool traces_json() const { return trace && trace_format == TraceFormat::kJson; }
   void note(const std::string& what) {
-    if (wrong.empty()) {
+    if (wrong.empty() && !has_second_founding) {
       if (traces_json()) {
         trace(violation_record(what));
       }
@@ -140,6 +147,7 @@ class SimulatedServer final : public simenv::Program,
 
  private:
   Result<void> start_member();
+  void on_reused_id();
   void trace_note(const char* what) const;
 
   // ---- MemberHost

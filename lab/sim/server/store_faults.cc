@@ -62,15 +62,11 @@ bool StoreFaults::damage_for_reader(simenv::Machine& machine, simenv::Faults::Fa
   return true;
 }
 
-// If the member sends its snapshot to others, they differ too, and can outvote the remaining ones.
 bool StoreFaults::make_differ(simenv::Machine& machine, simenv::Faults::Fault& /*fault*/) {
   if (std::exchange(has_differed_, true)) {
     return false;  // three different stores could leave no majority
   }
   SimulatedEnvironment::member(machine)->apply_outside_of_log();
-  for (const auto& each : world_.machines()) {
-    shared_.may_reject_store.insert(each->name());
-  }
   return true;
 }
 

@@ -17,8 +17,8 @@ class StoreFaults {
               const simenv::Delays& delays)
       : world_(world), shared_(shared), damaged_(damaged), delays_(delays) {}
 
-  // A snapshot can spread a difference. So `may_differ` requires an odd number of voters at all
-  // times, because otherwise no majority might agree.
+  // If `may_differ`, the leader may raise the alarm CORRUPT, because copies of a store have no
+  // vote.
   void add_faults_to(simenv::Faults& faults, bool may_differ);
   // Waits until no store is damaged or under repair. Requires: no other fault remains.
   void heal();
