@@ -247,6 +247,7 @@ release_step(busy debs ${night_pytest} tests/release/debs_test.py)
 release_step(alone kubeadm_image scripts/with-kubernetes ${night_pytest} tests/release/kubeadm_image_test.py)
 release_step(alone exercise scripts/with-kubernetes ${night_pytest} tests/release/exercise_test.py)
 release_step(alone chart scripts/with-kubernetes --node ${night_pytest} tests/release/chart_test.py)
+release_step(busy power_cuts ${night_pytest} tests/release/power_cuts_test.py --quorate=build/static/amd64/quorate)
 # The server's tests with the static program for x86-64.
 foreach(test IN ITEMS clients kubernetes rpcs/rpcs random_requests ctl/ctl restore gateway members tls access abuse
                       costly_requests logs operate limits damage full_disk monitoring migrate guide)
