@@ -14,7 +14,9 @@ namespace {
 // would lack acknowledged data, too.
 Error unrepairable(const std::string& what) {
   return corrupt(what +
-                 "; no other member can repair it. If the group has other members, remove this "
+                 "; no other member can repair it. Keep this directory, which may have the only "
+                 "copy of some writes. "
+                 "If the group has other members, remove this "
                  "node and add it as a new one with an empty directory. Otherwise restore a backup "
                  "of the state in a new cluster");
 }

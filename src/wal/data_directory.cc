@@ -52,7 +52,8 @@ Result<Identity> identity_in(std::string_view text, const std::string& path) {
   }
   return corrupt(path +
                  " is damaged, so the owner of this directory is unknown. Restore the file, or "
-                 "remove the node from its groups and add it as a new one with an empty directory");
+                 "remove the node from its groups and add it as a new one with an empty directory. "
+                 "Keep this one, which may have the only copy of some writes");
 }
 
 constexpr std::string_view kUnfinished = "identity.new";

@@ -15,7 +15,8 @@ namespace {
 
 // The end of error messages: a remedy that always works.
 constexpr const char* kStartAnew =
-    "or remove the node from its groups and add it as a new one with an empty directory";
+    "or remove the node from its groups and add it as a new one with an empty directory. Keep this "
+    "one, which may have the only copy of some writes";
 
 std::string missing(const std::string& log, std::uint32_t number, const std::string& proof) {
   return env::join(log, segment_name(number)) + " is missing: " + proof +

@@ -32,7 +32,7 @@ void Replay::apply_batch(const FoundBatch& batch, std::uint32_t segment) {
                   describe(record.kind) + " of group " + std::to_string(record.group.value()) +
                   ") has a valid checksum and impossible content, probably because of a bug. "
                   "Remove the node from its groups, and add it as a new one with an "
-                  "empty directory");
+                  "empty directory. Keep this one, which may have the only copy of some writes");
     }
   }
   for (const BrokenEntry& broken : batch.broken) {
@@ -191,7 +191,8 @@ Result<void> Replay::finish() {
         "hard state is lost: both copies are corrupt" +
         (state_lost_with_ ? " (" + describe(*state_lost_with_) + ")" : std::string{}) +
         ". So the node does not know for whom it has voted, and its disk counts as lost. Remove "
-        "the node from its groups, and add it as a new one with an empty directory");
+        "the node from its groups, and add it as a new one with an empty directory. Keep this one, "
+        "which may have the only copy of some writes");
   }
   return cut_groups();
 }
@@ -209,7 +210,8 @@ Result<void> Replay::cut_groups() {
             std::to_string(extents[i].last().value()) + " of group " + std::to_string(id.value()) +
             " were in a segment before the oldest one: " + segment_name(oldest_ - 1) +
             " is missing. Move it back if it was moved, or remove the node from its groups and "
-            "add it as a new one with an empty directory");
+            "add it as a new one with an empty directory. Keep this one, which may have the only "
+            "copy of some writes");
       }
       group.truncate_from(extents[i].first, groups_.live());
       break;

@@ -63,11 +63,11 @@ Result<std::size_t> FileWindow::read_page(std::uint64_t offset, std::span<std::b
     return read;
   }
   if (!known && unreadable_.size() == max_unreadable_) {
-    return Error{
-        ErrorCode::kIo,
-        read.error().message + "; " + std::to_string(max_unreadable_) +
-            " other pages cannot be read either. Start the node again when the disk has "
-            "recovered, or remove the node and add it as a new one with an empty directory"};
+    return Error{ErrorCode::kIo,
+                 read.error().message + "; " + std::to_string(max_unreadable_) +
+                     " other pages cannot be read either. Start the node again when the disk has "
+                     "recovered. This log may have the only copy of some writes, so replace the "
+                     "node only if its disk stays broken"};
   }
   unreadable_.insert(page);
   std::ranges::fill(into, std::byte{0});
