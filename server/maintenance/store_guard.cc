@@ -143,6 +143,7 @@ void StoreGuard::read_report(Freshness freshness, OnReport done) {
     }
     StoreReport report{.digests = store->digests().all(),
                        .is_copy = !store->copied_at().empty(),
+                       .is_disputed = !store->disputed_at().empty(),
                        .is_damaged = backend.stats().store_is_damaged(),
                        .is_intact = backend.stats().store_is_intact(),
                        .has_caught_up = backend.has_caught_up()};
@@ -209,38 +210,52 @@ void StoreGuard::compare_digests() {
   }
   const NodeId self = backend_.self();
   std::erase_if(positions, [self](const auto& each) { return !each.second.contains(self); });
-  const auto confirmed = std::ranges::find_if(positions, [&](const auto& each) {
-    return each.second.at(self).is_copy && is_confirmed(self, each.second, configuration_);
-  });
-  if (confirmed != positions.end()) {
-    confirm_copy(confirmed->first);
-  }
   const auto worst = std::ranges::max_element(
       positions, {}, [&](const auto& each) { return judge(self, each.second, configuration_); });
   if (worst == positions.end()) {
     return;
   }
-  if (freshness_ == Freshness::kLinearizable ||
-      judge(self, worst->second, configuration_) == Verdict::kEqual) {
-    act(worst->second, fmt::format("log index {}", worst->first.value()));
-  } else {
+  const Verdict verdict = judge(self, worst->second, configuration_);
+  if (verdict != Verdict::kEqual && freshness_ != Freshness::kLinearizable) {
     request_reports(Freshness::kLinearizable);
+    return;
   }
+  const StoreReport& own = reports_.at(self);
+  if (verdict == Verdict::kEqual && (own.is_copy || own.is_disputed)) {
+    confirm_store(positions);
+  } else if (verdict != Verdict::kEqual && verdict != Verdict::kOutvoted && !own.is_disputed) {
+    dispute_store();
+  }
+  act(worst->second, fmt::format("log index {}", worst->first.value()));
 }
 
-// The store may have installed a later snapshot since its report. If the write fails, the store
-// fails the next command, too.
-void StoreGuard::confirm_copy(Index confirmed) {
-  backend_.read_store(Freshness::kImmediate,
-                      [confirmed](const rpc::Status& status, kv::Store* store) {
-                        if (!status.ok() || store->copied_at().empty()) {
-                          return;
-                        }
-                        const auto copied = decode_applied_state(store->copied_at());
-                        if (copied && copied->last.index <= confirmed) {
-                          static_cast<void>(store->confirm_copy());
-                        }
-                      });
+// This function and the next one ignore errors, because the store then fails the next command, too.
+void StoreGuard::dispute_store() {
+  backend_.read_store(Freshness::kImmediate, [](const rpc::Status& status, kv::Store* store) {
+    if (status.ok()) {
+      static_cast<void>(store->dispute());
+    }
+  });
+}
+
+// An agreement proves nothing about a later snapshot or a later difference.
+void StoreGuard::confirm_store(const std::map<Index, MemberHashes>& positions) {
+  const auto newest = std::find_if(positions.rbegin(), positions.rend(), [&](const auto& each) {
+    return is_confirmed(backend_.self(), each.second, configuration_);
+  });
+  if (newest == positions.rend()) {
+    return;
+  }
+  const auto is_covered = [agreed = newest->first](const std::string& position) {
+    const auto at = decode_applied_state(position);
+    return at && at->last.index <= agreed;
+  };
+  backend_.read_store(
+      Freshness::kImmediate, [is_covered](const rpc::Status& status, kv::Store* store) {
+        if (status.ok() && is_covered(store->copied_at()) && is_covered(store->disputed_at())) {
+          static_cast<void>(store->confirm());
+        }
+      });
 }
 
 // `state` says what the members have hashed, such as `revision 7`.

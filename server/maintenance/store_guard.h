@@ -7,7 +7,7 @@
 //     finding                                       action
 //     a majority agrees on another digest           this member is outvoted, and replaces its store
 //     the voters differ so that no majority agrees  the leader raises the alarm CORRUPT
-//     voters differ, and silent ones would decide   a log line and a metric
+//     voters differ, and silent ones would decide   an alert; no snapshot may overwrite the store
 //     damage, and another store is intact           this member replaces its store when the others
 //                                                   are a majority without it
 //     damage, and no other store is intact          this member serves what it can read
@@ -64,6 +64,7 @@ std::string describe_outvoted(const std::string& state);
 struct StoreReport {
   std::vector<kv::DigestAt> digests;
   bool is_copy = false;
+  bool is_disputed = false;
   bool is_damaged = false;
   bool is_intact = false;  // also false during a read error, which is no damage yet
   bool has_caught_up = false;
@@ -71,6 +72,7 @@ struct StoreReport {
 inline void layout(auto& io, Is<StoreReport> auto& v) {
   io("digests", v.digests);
   io("is_copy", v.is_copy);
+  io("is_disputed", v.is_disputed);
   io("is_damaged", v.is_damaged);
   io("is_intact", v.is_intact);
   io("has_caught_up", v.has_caught_up);
@@ -117,7 +119,8 @@ class StoreGuard {
   void request_reports(Freshness freshness);
   void on_report(NodeId member, const std::optional<StoreReport>& report);
   void compare_digests();
-  void confirm_copy(Index confirmed);
+  void dispute_store();
+  void confirm_store(const std::map<Index, MemberHashes>& positions);
   void act(const MemberHashes& hashes, const std::string& state);
   void handle_damage();
   void raise_alarms(std::vector<NodeId> members);

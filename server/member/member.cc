@@ -262,7 +262,7 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
     } else {
       log_.error(
           "the store of another voter differs from this member's, and no majority has decided; "
-          "save a snapshot of both members, and start the others",
+          "start the other members",
           {{"member", other}});
     }
   };

@@ -147,8 +147,10 @@ void PeerSurvey::send_query() {
 void PeerSurvey::finish_round(const std::vector<DiscoveryAnswer>& answers) {
   const Decision decision = decide(options_, config_, local_, answers);
   is_asking_ = false;
-  if (applicant_port_ && decision.action == Decision::Action::kWait) {
-    learn_members(answers);
+  if (local_.phase == Phase::kBeforeOpening && decision.action == Decision::Action::kWait) {
+    if (applicant_port_) {
+      learn_members(answers);
+    }
     log_wait(decision.reason);
   } else {
     applicant_port_.reset();  // the runtime needs the peer port
@@ -183,7 +185,11 @@ void PeerSurvey::learn_members(const std::vector<DiscoveryAnswer>& answers) {
 void PeerSurvey::log_wait(const std::string& reason) {
   const Duration pause = reason == logged_reason_ ? kSameReasonPause : kNewReasonPause;
   if (env_.now() >= logged_at_ + pause) {
-    log_.warn("this member has no data, and waits for its place", {{"reason", reason}});
+    if (applicant_port_) {
+      log_.warn("this member has no data, and waits for its place", {{"reason", reason}});
+    } else {
+      log_.warn("this member waits before it starts", {{"reason", reason}});
+    }
     logged_reason_ = reason;
     logged_at_ = env_.now();
   }

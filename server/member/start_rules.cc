@@ -545,17 +545,18 @@ Decision decide_with_empty_directory(const ServeOptions& flags, const ServerConf
   return config.joins ? decide_existing(flags, config, answers) : decide_new(config, answers);
 }
 
-// The majority that has outvoted a store has a good one. A damaged store stays in use until a good
-// one is known, because its checksums prevent wrong answers.
+// An outvoted store is never used again. A damaged one stays in use until a good one is known,
+// because its checksums prevent wrong answers.
 Decision decide_store(const ServerConfig& config, const LocalState& local, const Answers& answers) {
   const StoreState& store = local.store;
-  if (store.is_outvoted) {
-    return store.obstacle.empty() ? Decision{Action::kRepair}
-                                  : stop("the store is outvoted, but " + store.obstacle);
+  if (!store.is_damaged && !store.is_outvoted) {
+    return {Action::kResume};
   }
-  if (!store.is_damaged || !store.obstacle.empty()) {
-    return {Action::kResume, store.obstacle};
+  if (!store.obstacle.empty()) {
+    return store.is_outvoted ? stop("the store is outvoted, but " + store.obstacle)
+                             : Decision{Action::kResume, store.obstacle};
   }
+  QUORATE_ASSERT(!(store.is_outvoted && store.has_own_copy));
   const auto has_good_store = [&](const DiscoveryAnswer& answer) {
     return is_from_trusted_member(config, local, answer) && answer.report->is_intact &&
            answer.report->last.index >= store.snapshot.index &&
@@ -563,6 +564,9 @@ Decision decide_store(const ServerConfig& config, const LocalState& local, const
   };
   if (store.has_own_copy || std::ranges::any_of(answers, has_good_store)) {
     return {Action::kRepair};
+  }
+  if (store.is_outvoted) {
+    return wait("its store is outvoted, and no other member reports an intact store");
   }
   return {
       Action::kResume,
@@ -645,7 +649,7 @@ PeerQuery plan_query(const ServeOptions& flags, const ServerConfig& config,
     return {configured_others(config, local), kQueryTimeout, kStoreGroup};
   }
   PeerQuery query{addresses_to_compare(config, local), kRestartTimeout, kStoreGroup};
-  if (local.store.is_damaged && !local.store.has_own_copy) {
+  if ((local.store.is_damaged || local.store.is_outvoted) && !local.store.has_own_copy) {
     add_new(query.addresses, configured_others(config, local));
     query.timeout = kQueryTimeout;
   }

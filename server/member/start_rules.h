@@ -44,7 +44,7 @@ enum class Phase : std::uint8_t {
 struct StoreState {
   bool is_damaged = false;
   bool is_outvoted = false;
-  bool has_own_copy = false;  // the member's snapshot and log are verified
+  bool has_own_copy = false;  // the store is only damaged, and snapshot and log are verified
   LogPosition snapshot;       // a copy from another member must contain this entry
   std::string obstacle;       // why the store cannot be set aside; empty if it can
 };

@@ -289,7 +289,8 @@ TEST(StartRules, ADamagedStoreIsSetAsideOnlyIfAGoodOneIsKnown) {
 
 TEST(StartRules, AnOutvotedStoreIsNeverUsedAgain) {
   check([](Facts& f) { f.local.store.is_outvoted = true; },
-        {{"room", unchanged, kRepair},
+        {{"one intact member", [](Facts& f) { f.answer(3); }, kRepair},
+         {"silence", unchanged, kWait, "no other member reports an intact store"},
          {"no room", [](Facts& f) { f.local.store.obstacle = "no room"; }, kStop, "no room"}});
 }
 

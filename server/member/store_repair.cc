@@ -87,29 +87,34 @@ Result<void> discard_folder(env::Files& files, const std::string& folder) {
   return env::remove_all(files, trash);
 }
 
-Result<void> finish_repair(env::Files& files, const ServerConfig& config) {
+Result<void> delete_damaged_stores(env::Files& files, const ServerConfig& config) {
   const auto folders = old_stores(files, config, kDamagedPrefix);
   QUORATE_RETURN_IF_ERROR(folders);
   for (const std::string& folder : *folders) {
     QUORATE_RETURN_IF_ERROR(env::remove_all(files, folder));
   }
-  return remove_marker(files, config.node_directory, marker::kStoreRepair);
+  return {};
 }
 
-// Appends the paths of all files below a folder. Skips folders that cannot be listed.
-void list_files(env::Files& files, const std::string& folder, std::vector<std::string>& paths) {
-  for (const auto& entry : files.list(folder).value_or(std::vector<env::DirectoryEntry>{})) {
+// Appends the paths of all files below a folder, up to the first error.
+Result<void> list_files(env::Files& files, const std::string& folder,
+                        std::vector<std::string>& paths) {
+  const auto entries = files.list(folder);
+  QUORATE_RETURN_IF_ERROR(entries);
+  for (const env::DirectoryEntry& entry : *entries) {
     if (entry.directory) {
-      list_files(files, env::join(folder, entry.name), paths);
+      QUORATE_RETURN_IF_ERROR(list_files(files, env::join(folder, entry.name), paths));
     } else {
       paths.push_back(env::join(folder, entry.name));
     }
   }
+  return {};
 }
 
+// Counts only the files that the disk can list and open.
 std::uint64_t bytes_in(env::Files& files, const std::string& folder) {
   std::vector<std::string> paths;
-  list_files(files, folder, paths);
+  static_cast<void>(list_files(files, folder, paths));
   std::uint64_t bytes = 0;
   for (const std::string& path : paths) {
     if (const auto file = files.open(path, env::OpenMode::kRead)) {
@@ -132,11 +137,14 @@ Result<void> read_to_end(env::Files& files, const std::string& path) {
   }
 }
 
-// Returns whether the disk still fails to read a file of the store that `error` names. It compares
-// only the last part of the path, because a checkpoint has hard links to the same tables.
+// Returns whether the disk still fails to list the store, or to read a file that `error` names. It
+// compares only the last part of the path, because a checkpoint has hard links to the same tables.
 bool is_still_unreadable(env::Files& files, const std::string& store, const std::string& error) {
   std::vector<std::string> paths;
-  list_files(files, store, paths);
+  if (const auto listed = list_files(files, store, paths);
+      !listed && kv::is_disk_error(listed.error())) {
+    return true;
+  }
   return std::ranges::any_of(paths, [&](const std::string& path) {
     if (error.find(path.substr(path.rfind('/'))) == std::string::npos) {
       return false;
@@ -155,7 +163,7 @@ struct StoppedLog {
 };
 
 Result<StoppedLog> inspect_log(env::Files& files, const std::string& node_directory,
-                               const wal::WalOptions& options) {
+                               const wal::WalOptions& options, bool verifies_snapshot) {
   const auto identity = wal::DataDirectory::read_identity(files, node_directory);
   QUORATE_RETURN_IF_ERROR(identity);
   auto directory =
@@ -174,7 +182,7 @@ Result<StoppedLog> inspect_log(env::Files& files, const std::string& node_direct
     }
   }
   log.can_rebuild_store =
-      opened->lost.empty() && opened->unknown.empty() &&
+      verifies_snapshot && opened->lost.empty() && opened->unknown.empty() &&
       (log.snapshot.index == Index{} || snapshots.verify(kStoreGroup, log.snapshot));
   return log;
 }
@@ -196,14 +204,13 @@ Result<void> StoreRepair::inspect(LocalState& local, const wal::WalOptions& opti
   if (const auto possible = check_can_set_aside(); !possible) {
     local.store.obstacle = possible.error().message;
   }
-  if (!local.store.is_outvoted) {
-    const auto log = inspect_log(env_.files(), config_.node_directory, options);
-    QUORATE_RETURN_IF_ERROR(log);
-    local.configuration = log->configuration;
-    local.store.is_damaged = true;
-    local.store.has_own_copy = log->can_rebuild_store;
-    local.store.snapshot = log->snapshot;
-  }
+  local.store.is_damaged = !local.store.is_outvoted;
+  const auto log = inspect_log(env_.files(), config_.node_directory, options,
+                               /*verifies_snapshot=*/local.store.is_damaged);
+  QUORATE_RETURN_IF_ERROR(log);
+  local.configuration = log->configuration;
+  local.store.has_own_copy = log->can_rebuild_store;
+  local.store.snapshot = log->snapshot;
   return {};
 }
 
@@ -241,12 +248,14 @@ Result<void> check_has_store(env::Files& files, const std::string& node_director
   const auto markers = read_markers(files, node_directory);
   QUORATE_RETURN_IF_ERROR(markers);
   if (recorded_fault(*markers).value_or(StoreFault{}).kind == FaultKind::kOutvoted) {
-    return invalid("the store of this member is outvoted, so force another member");
+    return invalid(
+        "the store of this member is outvoted. Force another member, or restore the snapshot that "
+        "`quorate snapshot extract` writes from this store");
   }
   if (!markers->contains(marker::kStoreRepair)) {
     return {};
   }
-  const auto log = inspect_log(files, node_directory, {});
+  const auto log = inspect_log(files, node_directory, {}, /*verifies_snapshot=*/true);
   QUORATE_RETURN_IF_ERROR(log);
   if (!log->can_rebuild_store) {
     return invalid(
@@ -344,12 +353,15 @@ void StoreRepair::on_caught_up() {
   if (!std::exchange(is_under_repair_, false)) {
     return;
   }
-  if (const auto finished = finish_repair(env_.files(), config_); finished) {
-    log_.info("the store is repaired");
-  } else {
-    log_.warn("the store is repaired, but the old one is kept until the next start",
-              {{"error", finished.error().message}});
+  for (const Result<void>& done :
+       {delete_damaged_stores(env_.files(), config_),
+        remove_marker(env_.files(), config_.node_directory, marker::kStoreRepair)}) {
+    if (!done) {
+      log_.warn("a file of the finished repair cannot be deleted",
+                {{"error", done.error().message}});
+    }
   }
+  log_.info("the store is repaired");
 }
 
 StoreHealth StoreRepair::health() const {

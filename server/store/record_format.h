@@ -28,6 +28,7 @@ inline constexpr char kFactSpace = 'f';    // name -> value
 inline constexpr std::string_view kPositionKey = "!position";    // applied index and configuration
 inline constexpr std::string_view kProgressKey = "!progress";    // see store_progress.h
 inline constexpr std::string_view kCopiedKey = "!copied";        // see Store::copied_at()
+inline constexpr std::string_view kDisputedKey = "!disputed";    // see Store::disputed_at()
 inline constexpr std::string_view kFormatKey = "!format";        // version of this format
 inline constexpr std::string_view kCompactedKey = "!compacted";  // compacted revision
 inline constexpr std::string_view kCleanedKey = "!cleaned";      // progress of the cleaner

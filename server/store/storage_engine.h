@@ -8,6 +8,8 @@
 // moment and none of the later ones. persisted() returns what a value would be after a crash.
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <atomic>
 #include <cerrno>
 #include <cstdint>
@@ -26,10 +28,12 @@
 
 namespace quorate::kv {
 
-// Returns whether the disk has answered a request with EIO. Unlike a wrong checksum, this can pass.
-// RocksDB keeps only the text of the error number.
+// Returns whether the disk has answered with EIO, or the file system with an error of its metadata.
+// Unlike a wrong checksum, this can pass. RocksDB keeps only the text of the error number.
 inline bool is_disk_error(const Error& error) {
-  return error.message.find(std::generic_category().message(EIO)) != std::string::npos;
+  return std::ranges::any_of(std::array{EIO, EBADMSG, EUCLEAN}, [&error](int number) {
+    return error.message.find(std::generic_category().message(number)) != std::string::npos;
+  });
 }
 
 // Read access to an engine. Any number of threads may use a view at the same time. Only the owner

@@ -68,12 +68,13 @@ Result<void> Store::load() {
   QUORATE_RETURN_IF_ERROR(progress);
   pending_.set_digest(progress->digest);
   digests_ = {};
-  const auto position = engine_->get(kPositionKey);
-  QUORATE_RETURN_IF_ERROR(position);
-  position_ = position->value_or(Bytes{}).text();
-  const auto copied_at = engine_->get(kCopiedKey);
-  QUORATE_RETURN_IF_ERROR(copied_at);
-  copied_at_ = copied_at->value_or(Bytes{}).text();
+  for (const auto& [key, field] :
+       {std::pair{kPositionKey, &position_}, std::pair{kCopiedKey, &copied_at_},
+        std::pair{kDisputedKey, &disputed_at_}}) {
+    const auto position = engine_->get(key);
+    QUORATE_RETURN_IF_ERROR(position);
+    *field = position->value_or(Bytes{}).text();
+  }
   return {};
 }
 
@@ -277,16 +278,29 @@ Result<StoreView> Store::view() {
                    keys_.limits().transfer_step_bytes};
 }
 
-Result<void> Store::confirm_copy() {
+Result<void> Store::dispute() {
+  disputed_at_ = position_;
+  EngineBatch batch;
+  batch.put(std::string{kDisputedKey}, Bytes::copy_of(std::string_view{disputed_at_}));
+  return write_and_flush(batch);
+}
+
+Result<void> Store::confirm() {
+  copied_at_.clear();
+  disputed_at_.clear();
+  EngineBatch batch;
+  batch.remove(std::string{kCopiedKey});
+  batch.remove(std::string{kDisputedKey});
+  return write_and_flush(batch);
+}
+
+Result<void> Store::write_and_flush(const EngineBatch& batch) {
   if (failed_) {
     return *failed_;
   }
-  EngineBatch batch;
-  batch.remove(std::string{kCopiedKey});
   if (auto written = engine_->write(batch); !written) {
     return fail(written.error());
   }
-  copied_at_.clear();
   return flush();
 }
 
@@ -327,7 +341,16 @@ Result<StateMachine::FinishSnapshot> Store::snapshot(const std::string& folder) 
 }
 
 Result<void> Store::restore(const std::string& folder, std::string_view position) {
+  if (!disputed_at_.empty()) {
+    QUORATE_RETURN_IF_ERROR(flush());
+    return invalid(
+        "a snapshot would overwrite a disputed store: it has differed from another member's, and "
+        "no majority has decided, so it may have the only copy of some writes. Move the folder "
+        "member/store to a safe place, where `quorate snapshot extract` can read it, and start the "
+        "member again");
+  }
   EngineBatch amend;
+  amend.remove(std::string{kDisputedKey});
   amend.put(std::string{kPositionKey}, Bytes::copy_of(position));
   amend.put(std::string{kCopiedKey}, Bytes::copy_of(position));
   if (auto installed = engine_->install(folder, amend); !installed) {

@@ -117,9 +117,11 @@ class Store final : public StateMachine {
   }
   // Returns the log position of the last batch.
   [[nodiscard]] const std::string& position() const { return position_; }
-  // Returns the position of the last restore(), or an empty string after confirm_copy(). Until
+  // Returns the position of the last restore(), or an empty string after confirm(). Until
   // then, the store only repeats what the source of its snapshot contained.
   [[nodiscard]] const std::string& copied_at() const { return copied_at_; }
+  // Returns the position of dispute(), or an empty string after confirm().
+  [[nodiscard]] const std::string& disputed_at() const { return disputed_at_; }
   [[nodiscard]] const DigestHistory& digests() const { return digests_; }
   [[nodiscard]] const Keyspace& keys() const { return keys_; }
   [[nodiscard]] const Leases& leases() const { return leases_; }
@@ -129,8 +131,11 @@ class Store final : public StateMachine {
 
   // ---- Maintenance
 
-  // Records durably that the other members have confirmed the content of the last restore().
-  Result<void> confirm_copy();
+  // Records durably that another store differs, and that this one may be the right one. restore()
+  // then fails instead of overwriting it.
+  Result<void> dispute();
+  // Records durably that the other members have confirmed the content of this store.
+  Result<void> confirm();
   // Removes obsolete changes (compaction_cleanup.h). Returns true if there are more.
   Result<bool> clean(std::size_t budget);
   // Returns a function that frees the disk space of removed changes. Another thread may run it.
@@ -148,6 +153,7 @@ class Store final : public StateMachine {
   Result<void> load();
   void notify_listener(bool replaced);
   Result<void> commit(std::string_view position);
+  Result<void> write_and_flush(const EngineBatch& batch);
   Result<void> add_view(std::span<StoreOutcome> outcomes);
   // Stores the first error, which makes all later calls fail. Returns `error`.
   Error fail(Error error);
@@ -163,6 +169,7 @@ class Store final : public StateMachine {
   ClusterSettings settings_;
   std::string position_;
   std::string copied_at_;
+  std::string disputed_at_;
   DigestHistory digests_;
   AppliedBatch applied_;
   // Whether auth is enabled, and the revision of its rules, as last reported to the listener.

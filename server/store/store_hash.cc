@@ -87,7 +87,7 @@ Result<std::uint64_t> hash_all(const StoreView& view, const std::atomic<bool>& c
     // The hash omits these records and the pages of summaries, because they can differ between
     // stores with the same content.
     const bool own = key == kPositionKey || key == kProgressKey || key == kCopiedKey ||
-                     key == kCleanedKey || key == kKeyCountKey;
+                     key == kDisputedKey || key == kCleanedKey || key == kKeyCountKey;
     sum += own ? 0 : hash_of_record(key, value);
     return !cancelled.load(std::memory_order_relaxed);
   };

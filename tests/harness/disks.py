@@ -33,9 +33,9 @@ def hanging_disks(members):
     return attached(strace("fdatasync,fsync", "delay_enter=600s"), members)
 
 
-def unreadable(files):
-    """Returns a command of strace that fails all reads of these files with EIO."""
-    return [*strace("read,pread64,preadv2", "error=EIO"), *(f"-P{path}" for path in files)]
+def unreadable(files, error="EIO"):
+    """Returns a command of strace that fails all reads of these files or folders."""
+    return [*strace("read,pread64,preadv2,getdents64", f"error={error}"), *(f"-P{path}" for path in files)]
 
 
 def tables_of(*members):

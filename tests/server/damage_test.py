@@ -1,6 +1,8 @@
 """Tests members whose log or store is damaged, outdated, or different from those of the others."""
 
 import contextlib
+import errno
+import os
 import re
 import shutil
 import urllib.request
@@ -255,16 +257,18 @@ def test_a_read_error_in_all_appliers_ends_the_members_and_a_restart_is_enough(c
         assert member.metric('quorate_repairs_total{kind="store"}') == 0
 
 
-@pytest.mark.parametrize("pattern", ["state-*/*.sst", "state-*/MANIFEST-*", "state-*/CURRENT", "live"])
-def test_a_file_that_stays_unreadable_for_a_minute_leads_to_a_repair(cluster, pattern):
+@pytest.mark.parametrize(("pattern", "error"), [
+    ("state-*/*.sst", "EIO"), ("state-*/*.sst", "EUCLEAN"), ("state-*/MANIFEST-*", "EIO"), ("state-*/CURRENT", "EIO"),
+    ("state-*", "EIO"), ("live", "EIO")])
+def test_a_file_that_stays_unreadable_for_a_minute_leads_to_a_repair(cluster, pattern, error):
     a, _, _ = cluster.start_new("abc")
     value = put_into_a_table(a)
     a.stop()
     files = list((a.data / "member/store").glob(pattern))
-    a.prefix = [*unreadable(files), "-D"]
+    a.prefix = [*unreadable(files, error), "-D"]
     for _ in range(2):
         assert a.run_until_exit() == 1
-        assert "Input/output error" in a.log() and "store aside" not in a.log()
+        assert os.strerror(getattr(errno, error)) in a.log() and "store aside" not in a.log()
 
     fault = a.data / "member/node/store-fault"
     date, rest = fault.read_text().split(" ", 1)

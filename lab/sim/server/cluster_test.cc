@@ -410,6 +410,17 @@ TEST_F(StoreMembers, TwoDifferentMembersOnlyAlertUntilTheThirdDecides) {
   machine(third()).start();
   expect_repair(follower, "differs from those of a majority");
   EXPECT_TRUE(until([&] { return !member(leader)->backend().stats().values().store_differs; }));
+
+  // The decision has ended the dispute, so the right member accepts a snapshot again.
+  machine(leader).kill();
+  world.run_for(std::chrono::seconds{2});
+  ASSERT_TRUE(put(third(), 100).ok());
+  take_snapshot(third());
+  take_snapshot(follower);
+  const std::size_t installed = shared.snapshots_installed;
+  machine(leader).start();
+  ASSERT_TRUE(until([&] { return shared.snapshots_installed > installed && member(leader); }));
+  EXPECT_TRUE(put(leader, 1).ok());
 }
 
 TEST_F(StoreMembers, ThreeDifferentMembersRaiseTheAlarm) {

@@ -219,6 +219,7 @@ void RecoveryRun::check_service() {
     std::vector<std::shared_ptr<Answers>> answers;
     for (Machine* machine : machines()) {
       discard_replaced_member(*machine);
+      move_disputed_store(*machine);
       probe(*machine, answers.emplace_back(std::make_shared<Answers>()));
     }
     world_.run_for(kProbeInterval);
@@ -250,6 +251,23 @@ void RecoveryRun::discard_replaced_member(Machine& machine) {
   } else {
     shared_faults_.switch_files(machine);
   }
+}
+
+// Acts as an operator if the member has stopped, so that no snapshot overwrites its store.
+void RecoveryRun::move_disputed_store(Machine& machine) {
+  std::string& error = shared_.last_errors[machine.name()];
+  if (!shared_.has_differing_store || error.find("a disputed store") == std::string::npos) {
+    return;
+  }
+  error.clear();
+  machine.kill();
+  env::Files& files = machine.disk().files();
+  const std::string moved = "/data/moved-" + std::to_string(++report_.counts["disputed stores"]);
+  if (!files.rename("/data/member/store", moved) || !files.sync_directory("/data/member") ||
+      !files.sync_directory("/data")) {
+    report_.note(machine.name() + " has no disputed store to move");
+  }
+  machine.start();
 }
 
 // Writes a key, and reads all keys of the client.

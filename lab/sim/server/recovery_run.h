@@ -58,6 +58,7 @@ class RecoveryRun {
   void write_key(simenv::Machine& machine, MemberConnection& connection);
   void check_service();
   void discard_replaced_member(simenv::Machine& machine);
+  void move_disputed_store(simenv::Machine& machine);
   void probe(simenv::Machine& machine, const std::shared_ptr<Answers>& answers);
   [[nodiscard]] std::string problem_of(const simenv::Machine& machine,
                                        const Answers& answers) const;

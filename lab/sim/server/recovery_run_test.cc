@@ -88,6 +88,19 @@ TEST_P(RecoveryAfter, ACopyOfADifferingStoreKeepsTheRightOne) {
   EXPECT_EQ(run.check().wrong, "");
 }
 
+TEST_P(RecoveryAfter, AnUndecidedDifferenceLetsNoSnapshotOverwriteTheRightStore) {
+  follower(1).kill();
+  world.run_for(1s);
+  SimulatedEnvironment::member(leader)->apply_outside_of_log();
+  world.run_for(30s);
+  follower(2).kill();
+  follower(1).start();
+  world.run_for(30s);  // until the right member needs a snapshot, too
+  simenv::RunReport report = run.check();
+  EXPECT_EQ(report.wrong, "");
+  EXPECT_EQ(report.counts["disputed stores"], 1U);
+}
+
 TEST_P(RecoveryAfter, AnEmptyClusterOnTheMountPointsKeepsTheWritesOnTheVolumes) {
   for (const auto& machine : world.machines()) {
     run.faults().unmount(*machine, 10s + 10s * machine->index());

@@ -156,7 +156,7 @@ bool mentions(const rocksdb::Status& status, int error) {
 
 // While it opens a database, RocksDB reports some errors of the disk as corruption.
 ErrorCode code_of(const rocksdb::Status& status) {
-  if (mentions(status, EIO)) {
+  if (is_disk_error({ErrorCode::kIo, status.ToString()})) {
     return ErrorCode::kIo;
   }
   if (status.IsCorruption() || mentions(status, ENOENT)) {
