@@ -136,7 +136,9 @@ class SimulatedServer final : public simenv::Program,
   void restart(Duration downtime);
   // Lets the store apply a command that is not in the log, and changes no key.
   void apply_outside_of_log();
-  // Lets a reader find a wrong checksum in the store. Requires: ready().
+  // Returns false while the member has to repair its log before it opens a store.
+  [[nodiscard]] bool has_store() const { return on_store_fault_ != nullptr; }
+  // Lets a reader find a wrong checksum in the store. Requires: ready() and has_store().
   void report_damage() { on_store_fault_(corrupt("a simulated table is damaged")); }
   // Returns whether the member accepts requests. connection() and backend() require this.
   [[nodiscard]] bool ready() const { return connection_ != nullptr && !is_stopping_ && !downtime_; }

@@ -58,7 +58,11 @@ bool StoreFaults::damage_for_applier(simenv::Machine& machine, simenv::Faults::F
 }
 
 bool StoreFaults::damage_for_reader(simenv::Machine& machine, simenv::Faults::Fault& /*fault*/) {
-  SimulatedEnvironment::member(machine)->report_damage();
+  SimulatedServer* const member = SimulatedEnvironment::member(machine);
+  if (!member->has_store()) {
+    return false;
+  }
+  member->report_damage();
   return true;
 }
 
