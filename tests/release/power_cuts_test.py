@@ -89,11 +89,13 @@ class Machine(contextlib.ExitStack):
         self.write(24)
         self.phase_ends.append(self.trace.stat().st_size)
 
-    def record(self):
-        """Takes the member through all phases in which it changes its files."""
+    def record_first_start(self):
         self.guest.shell(f"{self.mount} /dev/vda /mnt")
         self.start()
         self.end_phase()
+
+    def record_later_phases(self):
+        """Takes the member through everything else that changes its files."""
         self.write(160, large_bytes=150_000)  # fills several segments
         self.end_phase()
         self.client.call("kv/compaction", revision=max(self.puts), physical=True)
@@ -103,7 +105,6 @@ class Machine(contextlib.ExitStack):
             self.stop(signal)
             self.start()
             self.end_phase()
-        self.stop()
 
     def choose_cuts(self, flushes, count):
         """Returns the positions of the end, and of `count` flushes in each phase. Half of these flush the journal of the
@@ -117,7 +118,8 @@ class Machine(contextlib.ExitStack):
         return cuts
 
     def cut_the_power(self, cuts_per_phase):
-        """Checks the member after each cut, and returns the number of cuts. Requires: record() was called."""
+        """Checks the member after each cut, and returns the number of cuts. Requires: the recorded member runs."""
+        self.stop()
         flushes = read_trace(self.trace)
         cuts = self.choose_cuts(flushes, cuts_per_phase)
         for flush in flushes:
@@ -155,13 +157,14 @@ def boot_files(quorate, tmp_path_factory):
 @pytest.mark.parametrize("file_system", MKFS)
 def test_no_power_cut_loses_an_acknowledged_put(boot_files, folder, file_system):
     with Machine(boot_files, folder, file_system) as machine:
-        machine.record()
+        machine.record_first_start()
+        machine.record_later_phases()
         assert machine.cut_the_power(CUTS_PER_PHASE) > 3 * CUTS_PER_PHASE
 
 
 def test_a_file_system_that_does_not_flush_the_disk_loses_puts(boot_files, folder):
     """Proves that the other test can fail."""
     with Machine(boot_files, folder, "ext4", "nobarrier") as machine:
-        machine.record()
+        machine.record_first_start()
         with pytest.raises(AssertionError, match="acknowledged puts are lost"):
             machine.cut_the_power(0)
