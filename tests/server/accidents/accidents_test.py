@@ -22,7 +22,8 @@ def test_quorate_keeps_its_promises_in_an_accident(name, cluster, etcd, record_p
     record_property("row", {"accident": name, "server": "etcd" if hosts.a.is_etcd else "Quorate", "commands": hosts.commands,
                             "etcd_version": output_of("etcd", "--version").split()[2], **dataclasses.asdict(outcome)})
     if not hosts.a.is_etcd:
-        assert outcome.lost_writes == 0
-        assert outcome.wrong_answers == 0
         assert outcome.lease_survived
         assert len(hosts.commands) <= accident.commands, hosts.commands
+        if not accident.founds_empty_cluster:  # play() has checked the keys from before the accident
+            assert outcome.lost_writes == 0
+            assert outcome.wrong_answers == 0

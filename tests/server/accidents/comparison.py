@@ -73,16 +73,10 @@ def page(rows):
     results = [(accident, {server: row for server in ("Quorate", "etcd") for row in rows
                            if (row["accident"], row["server"]) == (name, server)}) for name, accident in ACCIDENTS.items()]
     results = [(accident, both) for accident, both in results if both]
-    compared = [(accident, advantages(both["Quorate"], both["etcd"]), advantages(both["etcd"], both["Quorate"]))
-                for accident, both in results if len(both) == 2]
+    worse = {accident.title: advantages(both["etcd"], both["Quorate"]) for accident, both in results if len(both) == 2}
     return Path(__file__).with_name("page.md.in").read_text().format(
-        date=datetime.date.today(), cores=os.cpu_count(), count=len(compared),
-        etcd=rows[0]["etcd_version"],
-        quorate_wins=sum(bool(ours and not theirs) for _, ours, theirs in compared),
-        etcd_wins=sum(bool(theirs and not ours) for _, ours, theirs in compared),
-        mixed=sum(bool(ours and theirs) for _, ours, theirs in compared),
-        equal=sum(not ours and not theirs for _, ours, theirs in compared),
-        etcd_is_better="\n".join(item(f"{accident.title}: {', '.join(theirs)}.") for accident, _, theirs in compared if theirs)
+        date=datetime.date.today(), cores=os.cpu_count(), etcd=rows[0]["etcd_version"],
+        etcd_is_better="\n".join(item(f"{title}: {', '.join(measures)}.") for title, measures in worse.items() if measures)
         or "In this run, etcd was better in no measure of any accident.",
         table="\n".join(line for each in results for line in table_lines(*each)),
         descriptions="\n".join(description(*each) for each in results))

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from harness import TIMEOUT, background, in_parallel, output_of, run, until
 from harness.certificates import Certificate
+from harness.disks import attached, tables_of, unreadable
 from harness.namespaces import Namespaces, address_of
 from observer import REQUEST_TIMEOUT, Observer, ask
 
@@ -173,6 +174,31 @@ class Hosts(contextlib.ExitStack):
                 until(lambda: "TracerPid:\t0" not in status.read_text(), f"strace is attached to {member.name}")
             yield
 
+    @contextlib.contextmanager
+    def failing_reads(self):
+        """Fails all reads of the members' stores during a `with` statement. A server that ends starts only afterwards."""
+        files = tables_of(*self.members) or map(self.store_of, self.members)
+        with self._lock:
+            self._enabled -= set(self.members)
+        with attached(unreadable(files), self.members):
+            yield
+        with self._lock:
+            self._enabled |= set(self.members)
+
+    @contextlib.contextmanager
+    def missing_volume(self, member):
+        """Shows an empty mount point in place of the member's disk, and mounts the disk at the end of a `with` statement."""
+        def mount(*words):
+            output_of("mount", *words)
+            self.callback(output_of, "umount", "--lazy", words[-1])
+
+        disk, elsewhere = member.data.parent, self.cluster.folder / f"volume-{member.name}"
+        elsewhere.mkdir()
+        mount("--bind", disk, elsewhere)
+        mount("-t", "tmpfs", "-o", "size=10g", "mount-point", disk)
+        yield
+        mount("--bind", elsewhere, disk)
+
     @staticmethod
     def store_of(member):
         """Returns the file or the folder in which the member has its keys."""
@@ -283,6 +309,16 @@ class Hosts(contextlib.ExitStack):
             if self.id_of(member):
                 self.remove(member)
             self.grow(member)
+
+    def keep_only(self, right):
+        """Replaces all members except the one that has the right data."""
+        wrong = self.others(right)
+        for member in wrong:
+            self.remove(member)
+        if until(lambda: ask(right, "maintenance/alarm")).get("alarms"):
+            self.note("`alarm disarm`")
+            right.etcdctl("alarm", "disarm")
+        self.replace(*wrong)
 
     def force_new_cluster(self, member):
         """Lets a member continue alone after the loss of the majority."""

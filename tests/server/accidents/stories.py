@@ -4,17 +4,23 @@ docs/server/accidents.md.
 After the accident, `if hosts.needs_a_person():` begins the remedy of the manuals, whose commands are counted.
 """
 
+import contextlib
+import os
+import re
 import secrets
 import shutil
 import subprocess
 import time
 from dataclasses import dataclass
+from pathlib import Path
 
 from harness import background, encoded, output_of, until
 from hosts import MARK
 from observer import ask
 
 ACCIDENTS = {}
+# If all members of etcd start at once, this check waits 7 s for each peer, which would hide the effect of the accident.
+NO_INITIAL_CHECK = "--experimental-initial-corrupt-check=false"
 
 
 @dataclass
@@ -24,11 +30,12 @@ class Accident:
     source: str  # a public issue that reports such an accident
     commands: int  # the maximum that Quorate may need
     self_heal: bool
+    founds_empty_cluster: bool  # then Quorate must keep only the data from before the accident
 
 
-def accident(title, source="", commands=0, self_heal=False):
+def accident(title, source="", commands=0, self_heal=False, founds_empty_cluster=False):
     def register(story):
-        ACCIDENTS[story.__name__] = Accident(story, title, source, commands, self_heal)
+        ACCIDENTS[story.__name__] = Accident(story, title, source, commands, self_heal, founds_empty_cluster)
     return register
 
 
@@ -46,6 +53,22 @@ def flip_a_bit(path, text):
                 file.seek(at)
                 flipped += file.write(bytes([content[at] ^ 1]))
     assert flipped, f"{path} does not contain {text}"
+
+
+def compare_and_put(member, name, value):
+    """Puts the key data/decided if the key data/NAME has this value. Returns the answer, or None."""
+    return ask(member, "kv/txn", compare=[{"key": encoded(f"data/{name}"), "target": "VALUE", "value": encoded(value)}],
+               success=[{"request_put": {"key": encoded("data/decided"), "value": encoded("yes")}}])
+
+
+def flip_a_bit_in_memory(process, text):
+    """Flips one bit in each copy of a text in the private memory of a process."""
+    with open(f"/proc/{process.pid}/mem", "r+b", buffering=0) as memory:
+        for area in re.findall(r"(\w+)-(\w+) rw-p", Path(f"/proc/{process.pid}/maps").read_text()):
+            begin, end = (int(each, 16) for each in area)
+            with contextlib.suppress(OSError):  # the process may have freed the area
+                for found in re.finditer(text.encode(), os.pread(memory.fileno(), end - begin, begin)):
+                    os.pwrite(memory.fileno(), bytes([found[0][0] ^ 1]), begin + found.start())
 
 
 def write_megabytes(member, count):
@@ -152,6 +175,19 @@ def only_disk_hangs(hosts):
     """The cluster has one member, and none of its syncs returns for 20 s."""
     with hosts.hanging_disks(*hosts.found(1)):
         hosts.wait(20)
+
+
+@accident("All disks fail their reads")
+def read_errors(hosts):
+    """For 5 s, no member can read the files of its store, as on shared storage. Meanwhile, a transaction compares a value
+    that is not cached. etcd maps its file into memory, so the test ends it, as SIGBUS would."""
+    leader, *_ = hosts.found(3, NO_INITIAL_CHECK)
+    with hosts.failing_reads():
+        if leader.is_etcd:
+            hosts.kill(*hosts.members)
+        end = time.monotonic() + 5
+        assert not compare_and_put(leader, "marked", "another value")
+        hosts.wait(max(0, end - time.monotonic()))
 
 
 @accident("A follower's disk is nearly full")
@@ -269,6 +305,42 @@ def damaged_store_of_the_leader(hosts):
             hosts.replace(member)
 
 
+@accident("A bit flips in two stores")
+def two_damaged_stores(hosts):
+    """An old value is damaged on the disks of both followers."""
+    leader, *followers = hosts.found()
+    for follower in followers:
+        flip_a_bit(hosts.store_of(follower), MARK)
+    if hosts.needs_a_person():
+        hosts.keep_only(leader)
+
+
+@accident("A bit flips in the leader's memory", commands=13)
+def flipped_bit_in_memory(hosts):
+    """While one follower is down, a value changes in the leader's memory, so that the leader decides a transaction
+    wrongly. Then the follower returns, and needs a snapshot. For etcd, this memory is the mapped file of its store."""
+    _, _, returning = hosts.found(3, "--experimental-snapshot-catchup-entries=10")
+    hosts.kill(returning)
+    leader, *others = hosts.leader_first()
+    right, = set(others) - {returning}
+    write_megabytes(leader, 150)  # more than either server keeps of its log for slow members
+    value = MARK.upper() + "." * 10_000  # fills its own pages, which etcd does not move for later puts
+    until(lambda: ask(right, "kv/put", key=encoded("data/owner"), value=encoded(value)), "a put succeeds")
+    hosts.wait(3)
+    if leader.is_etcd:
+        flip_a_bit(hosts.store_of(leader), MARK.upper())
+    else:
+        flip_a_bit_in_memory(leader.process, MARK.upper())
+    assert until(lambda: compare_and_put(right, "owner", value))["succeeded"]
+    hosts.observer.data |= {"data/owner": value, "data/decided": "yes"}
+    assert leader.get("data/decided") is None
+    leader.call("maintenance/defragment")  # makes Quorate take a snapshot, which contains the difference
+    hosts.start(returning)
+    hosts.wait(10)
+    if hosts.needs_a_person():
+        hosts.keep_only(right)
+
+
 @accident("A power cut tears a store", "etcd-io/etcd#16596")
 def torn_store(hosts):
     """A follower's host crashes. When it returns, the first 8 KB of each file of its store are zeros."""
@@ -302,6 +374,22 @@ def volume_deleted(hosts):
     hosts.start(follower)
     if hosts.needs_a_person():
         hosts.replace(follower)
+
+
+@accident("A volume is mounted late", founds_empty_cluster=True)
+def late_mount(hosts):
+    """The only member starts without its volume, and founds an empty cluster in the mount point. The volume is mounted
+    5 s later, and a client then writes 90 MB. The lost writes are those of the empty cluster."""
+    hosts.prepare(1)
+    write_megabytes(hosts.a, 70)
+    member, = hosts.observe()
+    hosts.stop(member)
+    with hosts.missing_volume(member):
+        hosts.start(member)
+        hosts.wait(5)
+    write_megabytes(member, 90)
+    if hosts.needs_a_person():
+        hosts.restart(member)
 
 
 @accident("The files of a running member are deleted", "etcd-io/etcd#13521", self_heal=True)
@@ -393,12 +481,18 @@ def forgotten_force_flag(hosts):
         hosts.replace(hosts.b, hosts.c)
 
 
-@accident("`--force-new-cluster` meets a healthy cluster", commands=1)
+@accident("`--force-new-cluster` meets a healthy cluster")
 def needless_force_flag(hosts):
-    """A follower restarts with this flag, although the other members work."""
+    """A follower restarts with this flag, although the other members work. The flag stays in its settings. After 15 s,
+    all hosts restart, and this one is 3 s faster than the others."""
     leader, follower, third = hosts.found()
     hosts.set_flag(follower, "--force-new-cluster")
     hosts.restart(follower)
+    hosts.wait(15)
+    hosts.kill(leader, follower, third)
+    hosts.start(follower)
+    hosts.wait(3)
+    hosts.start(leader, third)
     if hosts.needs_a_person():
         hosts.unset_flag(follower, "--force-new-cluster")
     if hosts.needs_a_person():
@@ -409,7 +503,7 @@ def needless_force_flag(hosts):
 def restore_swaps_the_member_folder(hosts):
     """A client deletes keys by mistake. A script stops all members, restores a backup into new directories, and swaps
     their folders `member`."""
-    members = hosts.found()
+    members = hosts.found(3, NO_INITIAL_CHECK)
     backup, saved = hosts.cluster.folder / "backup", time.monotonic()
     members[0].etcdctl("snapshot", "save", backup)
     members[0].etcdctl("del", "--prefix", "data/")
