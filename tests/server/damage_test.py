@@ -318,9 +318,9 @@ def test_the_only_member_serves_what_it_can_read(cluster):
     member = cluster.start_single()
     damage_a_value(member)
     assert member.try_get("k")[0] == 503
+    until(lambda: member.metric("quorate_store_damaged") == 1)
     with pytest.raises(OSError, match="503"):
         member.page("/health")
-    assert member.metric("quorate_store_damaged") == 1
     assert member.page("/readyz") == "ok"
     with member.watch("k", start_revision=1) as messages:
         assert "store has failed" in next(messages)["result"]["cancel_reason"]
