@@ -326,7 +326,7 @@ TEST(RocksEngine, ADamagedTableIsFoundWhenASnapshotIsCreated) {
   const auto made = engine.checkpoint(location / "snapshot").value()();
   ASSERT_FALSE(made.has_value());
   EXPECT_EQ(made.error().code, ErrorCode::kCorrupt);
-  EXPECT_THAT(made.error().message, HasSubstr("move " + (location / "map") + " away"));
+  EXPECT_THAT(made.error().message, HasSubstr(".sst"));
   EXPECT_THAT(names_in(location / "snapshot"), ::testing::IsEmpty());
   EXPECT_THAT(names_in(location / "map"), ::testing::UnorderedElementsAre("live", "state-1"));
 }
@@ -516,7 +516,7 @@ TEST(RocksEngine, AnIncompleteSnapshotIsNotInstalled) {
   EXPECT_EQ(value_of(engine.get("r1")), "kept");
 }
 
-TEST(RocksEngine, TheErrorForAMissingTableIsOneLineWithAdvice) {
+TEST(RocksEngine, TheErrorForAMissingTableNamesItInOneLine) {
   const TestFolder location;
   {
     RocksEngine engine{location / "map"};
@@ -530,7 +530,7 @@ TEST(RocksEngine, TheErrorForAMissingTableIsOneLineWithAdvice) {
   const auto opened = RocksEngine{location / "map"}.open();
   ASSERT_FALSE(opened.has_value());
   EXPECT_EQ(opened.error().code, ErrorCode::kCorrupt);
-  EXPECT_THAT(opened.error().message, HasSubstr("move " + (location / "map") + " away"));
+  EXPECT_THAT(opened.error().message, HasSubstr(".sst"));
   EXPECT_THAT(opened.error().message, ::testing::Not(HasSubstr("\n")));
 }
 

@@ -338,7 +338,7 @@ TEST_F(DiskTest, AnInjectedFaultFailsOnlyTheChosenCalls) {
   EXPECT_TRUE(file->write(0, "4").has_value());
   disk.inject({.call = Call::kRead});
   std::array<std::byte, 1> into{};
-  EXPECT_EQ(file->read(0, into).error().message, "/a: input/output error");
+  EXPECT_EQ(file->read(0, into).error().message, "/a: Input/output error");
   EXPECT_TRUE(file->read(0, into).has_value());
 }
 
