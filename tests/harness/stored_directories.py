@@ -125,10 +125,12 @@ def check_repairs(unpacked):
     with unpacked() as (cluster, _):
         excluded, repairing, forced, removed = cluster.define("abc", host=HOST) + cluster.define("c", host=HOST)
         removed.data = cluster.folder / "removed"
-        repairing.flags.append(FORCE)
-        for member, error in ((excluded, "was forced to continue without it"), (removed, "permanently removed"),
-                              (repairing, "is replacing its store")):
+        for member, error in ((excluded, "was forced to continue without it"), (removed, "permanently removed")):
             assert not member.try_start() and error in member.log()
+        repairing.launch()
+        repairing.wait_for_log("cannot publish this member yet")
+        assert repairing.metric("quorate_store_under_repair") == 1
+        repairing.stop()
         forced.flags.append(FORCE)
         forced.start()
         assert f"{FORCE} is ignored" in forced.log()
