@@ -123,7 +123,7 @@ void add_repairs(PrometheusWriter& text, const ServerStats::Values& values) {
       "quorate_outvoted_stores", MetricKind::kGauge,
       "Outvoted stores that wait for an operator to delete them. The label names the oldest.");
   text.add(static_cast<double>(outvoted.size()),
-           label("folder", outvoted.empty() ? "" : outvoted.front()));
+           label("folder", outvoted.empty() ? "none" : outvoted.front()));
 }
 
 void add_measures(PrometheusWriter& text, NodeId self, const ServerStats::Values& values) {

@@ -491,7 +491,7 @@ tests:
   - name: QuorateOutvotedStore does not fire without such a store
     interval: 1m
     input_series:
-      - {series: 'quorate_outvoted_stores{job="quorate", instance="a", folder=""}', values: '0x20'}
+      - {series: 'quorate_outvoted_stores{job="quorate", instance="a", folder="none"}', values: '0x20'}
     alert_rule_test:
       - {alertname: QuorateOutvotedStore, eval_time: 20m, exp_alerts: []}
 

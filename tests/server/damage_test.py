@@ -137,7 +137,7 @@ def test_a_member_with_other_keys_is_outvoted_before_it_serves_and_keeps_its_sto
     restored.start()
     assert restored.get("k") == f"value {list(stores).index(position)}"
     shutil.rmtree(kept)
-    until(lambda: 'quorate_outvoted_stores{folder=""} 0' in c.page("/metrics"))
+    until(lambda: 'quorate_outvoted_stores{folder="none"} 0' in c.page("/metrics"))
 
 
 def assert_is_repaired(member, why, value):
