@@ -4,6 +4,7 @@
 
 #include <cerrno>
 #include <filesystem>
+#include <ranges>
 #include <string_view>
 #include <system_error>
 #include <utility>
@@ -151,8 +152,7 @@ PinnedDirectories::Location PinnedDirectories::locate(const std::string& path) {
 // The map orders a directory before its subfolders, so the last match is the innermost one.
 PinnedDirectories::Location PinnedDirectories::find(const std::string& path, bool in_parent) {
   const MutexLock lock{mutex_};
-  for (auto at = entries_.rbegin(); at != entries_.rend(); ++at) {
-    const auto& [directory, entry] = *at;
+  for (const auto& [directory, entry] : std::views::reverse(entries_)) {
     if (!is_within(path, directory)) {
       continue;
     }
