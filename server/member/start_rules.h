@@ -2,19 +2,16 @@
 // pure functions of the member's flags, its files, and the reports of other members. PeerSurvey
 // collects these facts, and Member carries the decision out.
 //
-// A report proves something only under these conditions:
+// These rules say which report proves what:
 //
-//     the report shows                       the sender must
-//     that this member is excluded           be a trusted member, and have removed this one
-//     that this member is removed            be a trusted member with a later committed
-//                                            configuration; if this member has never seen itself in
-//                                            a configuration, a majority must report the same one
-//     a store that can repair this one       be a trusted member with a log that is long enough
-//     that the majority is not lost          have this cluster's id, and the address of a voter
-//     an earlier cluster at this peer URL    be a voter there; only a lone founder believes it
-//     that this directory is a leftover      be one of so many foreign members in --initial-cluster
-//                                            that this member can have no majority
-//     a place or a cluster for an empty one  only answer: an empty member has nothing to lose
+//   - This member is excluded if a trusted member was forced to continue without it.
+//   - It is removed if a trusted member reports a later committed configuration without it. If its
+//     own configuration lacks it too, a majority of the voters must report the same one.
+//   - A good store exists if a trusted member reports an intact one, and a log that is long enough.
+//   - The majority is not lost if enough nodes with this cluster's id answer at voters' addresses.
+//   - A lone founder is a second cluster if a voter of another one lists the founder's peer URL.
+//   - The directory is a leftover if other clusters answer at half of --initial-cluster.
+//   - An empty member believes every report, because it has no data to lose.
 //
 // A trusted member is in this member's configuration, and has the incarnation that this member
 // knows. Ids are no proof, because a cluster that is founded or restored again has the same ones.
@@ -49,7 +46,7 @@ struct StoreState {
   std::string obstacle;       // why the store cannot be set aside; empty if it can
 };
 
-// What a member knows without asking the others.
+// The facts that a member knows without asking the others.
 struct LocalState {
   Phase phase = Phase::kBeforeOpening;
   Markers markers;  // as they were when the member started

@@ -44,7 +44,7 @@ class RecoveryRun {
   void refuse_force(simenv::Machine& machine);
 
  private:
-  // What a member has answered after the faults.
+  // The results of one member's test requests after the faults.
   struct Answers {
     bool has_written = false;
     bool has_read = false;
