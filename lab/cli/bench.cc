@@ -346,7 +346,7 @@ void add_fleet(CLI::App& bench, int& exit_code) {
       ->check(CLI::Range(100, 100'000'000))
       ->capture_default_str();
   command->add_option("--pod-bytes", options.pod_bytes, "Size of a pod")
-      ->check(CLI::Range(100, 10'000))
+      ->check(CLI::Range(100, 1'000'000))
       ->capture_default_str();
   command
       ->add_option(
