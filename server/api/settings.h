@@ -172,7 +172,6 @@ struct ServiceSettings {
   // ---- Limits. docs/server/limits.md describes what happens when a request exceeds one.
   std::size_t max_request_bytes = std::size_t{1536} << 10U;  // of one request
   std::size_t max_txn_ops = 128;
-  std::uint64_t deletion_memory_limit = UINT64_MAX;  // for the ranges that one request deletes
   // An observer of an election ends if its client has no room for a larger pair. The client port
   // would end it only after the pair was copied for thousands of observers.
   std::size_t large_observed_bytes = std::size_t{16} << 10U;

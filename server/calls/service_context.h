@@ -3,7 +3,6 @@
 // propose its commands.
 #pragma once
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -41,8 +40,6 @@ struct ServiceContext {
   std::function<void()> on_anonymous_refusal = [] {};
   std::function<DroppedLines()> dropped_log_lines = [] { return DroppedLines{}; };
   ResponseMemory response_memory{settings.long_reads};
-  // An upper bound for the memory that the deletion of all keys needs. The applier updates it.
-  std::atomic<std::uint64_t> memory_to_delete_all{UINT64_MAX};
 
   void fill(pb::ResponseHeader& header, std::int64_t revision) const {
     header.set_cluster_id(backend.cluster().value());

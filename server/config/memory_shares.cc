@@ -87,9 +87,6 @@ void apply_memory_budget(std::uint64_t budget, ServeOptions& options) {
   const MemoryShares shares = divide_memory(budget);
   options.memory_budget = budget;
   options.index_share = shares.index;
-  // A large deletion is rare and brief, so it has no share of its own. It must leave room for the
-  // index, for watches, and for earlier deletions that RocksDB has not flushed.
-  options.deletion_memory_limit = budget / 4;
   options.write_buffer_bytes = shares.write_buffers / 3;
   options.block_cache_bytes = shares.block_cache;
   options.log_cache_bytes = shares.log_cache;

@@ -211,7 +211,8 @@ bool LockQueues::report(Observer& observer, const kv::KeyValue& first, std::int6
 
 void LockQueues::applied(const kv::AppliedBatch& applied) {
   loop_.assert_on_loop();
-  if (applied.auth_changed || applied.replaced) {
+  const bool lacks_events = applied.replaced || applied.omitted_deletions;
+  if (applied.auth_changed || lacks_events) {
     read_all_first_keys();
   }
   for (const kv::ChangeEvent& event : applied.events) {
@@ -221,7 +222,7 @@ void LockQueues::applied(const kv::AppliedBatch& applied) {
       on_event(number, event, applied.revision);
     }
   }
-  if (applied.replaced) {
+  if (lacks_events) {
     std::vector<WaitNumber> waiting;
     for (const auto& [number, wait] : waits_) {
       waiting.push_back(number);
@@ -230,8 +231,8 @@ void LockQueues::applied(const kv::AppliedBatch& applied) {
   }
 }
 
-// Reads the queues of all observers again after a change of the auth rules, or after a snapshot has
-// replaced the store. Skips queues that are being read already.
+// Reads the queues of all observers again after a change of the auth rules, or after changes
+// without events. Skips queues that are being read already.
 void LockQueues::read_all_first_keys() {
   std::vector<WaitNumber> following;
   for (const auto& [number, observer] : observers_) {

@@ -286,12 +286,6 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
       log_.info("memory is no longer low", {{"index-bytes", index_bytes}});
     }
   };
-  parts.on_large_lease = [this](std::int64_t id, std::uint64_t keys) {
-    log_.warn(
-        "a lease has so many keys that its end may exhaust the memory; spread them over several "
-        "leases, or give all members more memory",
-        {{"lease", fmt::format("{:x}", id)}, {"keys", keys}});
-  };
   parts.dropped_log_lines = [this] { return log_.dropped(); };
   parts.on_store_change = [this](const kv::Store& store) {
     is_store_opening_.store(false, std::memory_order_relaxed);

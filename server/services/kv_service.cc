@@ -3,14 +3,10 @@
 #include <memory>
 #include <utility>
 
-#include <fmt/format.h>
-
 #include "base/assert.h"
 #include "server/api/etcd_conversion.h"
 #include "server/cluster/cluster_version.h"
 #include "server/read/read_call.h"
-#include "server/store/deletion_memory.h"
-#include "server/store/execution_check.h"
 #include "server/store/request_check.h"
 
 namespace quorate::server {
@@ -54,60 +50,6 @@ void propose_write(ServiceContext& context, LongReads& long_reads,
              });
 }
 
-// Returns an error if the deletions of the request need too much memory.
-rpc::Status check_deletions(const ServiceSettings& settings, const kv::Store& store,
-                            const kv::Caller& caller, const kv::Request& request) {
-  const auto refusal = kv::check_permission(store.auth(), store.leases(), caller, request);
-  if (refusal != kv::StoreRefusal::kNone) {
-    return status_of(refusal);  // the client must not learn how many keys the ranges have
-  }
-  const auto limit = kv::exceeded_key_limit(store.keys().index(), kv::deleted_ranges(request),
-                                            settings.deletion_memory_limit);
-  if (!limit) {
-    return {};
-  }
-  return {rpc::Code::kInvalidArgument,
-          fmt::format("the deletion needs too much memory, so nothing was deleted; delete ranges "
-                      "of at most {} keys, or give all members more memory",
-                      *limit)};
-}
-
-// Proposes a deletion or a transaction, unless the members lack the memory to apply it. `request`
-// refers to `message`.
-template <class Message>
-void propose_if_it_fits(ServiceContext& context, LongReads& long_reads,
-                        const std::shared_ptr<const ClientIdentity>& identity,
-                        const Message& message, const kv::Request& request,
-                        const rpc::Reply& reply) {
-  const bool all_keys_fit = context.backend.has_caught_up() &&
-                            context.memory_to_delete_all <= context.settings.deletion_memory_limit;
-  if (all_keys_fit || kv::deleted_ranges(request).empty()) {
-    propose_write(context, long_reads, identity, request, reply);
-    return;
-  }
-  if (context.backend.stats().disk_is_full()) {  // the read might time out, and hide this reason
-    reply.finish(status_of(fault::kDiskFull));
-    return;
-  }
-  const auto check = [&context, &long_reads, reply,
-                      kept = std::make_shared<const Message>(message)](
-                         rpc::Status status, const ClientIdentity& now, kv::Store* store) {
-    if (reply.over()) {
-      return;
-    }
-    const kv::Request deletion = to_request(*kept);
-    if (status.ok()) {
-      status = check_deletions(context.settings, *store, now.caller(), deletion);
-    }
-    if (status.ok()) {
-      propose_write(context, long_reads, std::make_shared<ClientIdentity>(now), deletion, reply);
-    } else {
-      reply.finish(status);
-    }
-  };
-  read_store_as(context, Freshness::kLinearizable, identity, check);
-}
-
 void put(ServiceContext& context, LongReads* long_reads, rpc::Call& call,
          const pb::PutRequest& message, const rpc::TypedReply<pb::PutResponse>& answer) {
   const kv::PutRequest request = to_request(message);
@@ -129,7 +71,7 @@ void delete_range(ServiceContext& context, LongReads* long_reads, rpc::Call& cal
     return;
   }
   if (const auto identity = identify(context, call, answer)) {
-    propose_if_it_fits(context, *long_reads, identity, message, request, answer.untyped());
+    propose_write(context, *long_reads, identity, request, answer.untyped());
   }
 }
 
@@ -153,7 +95,7 @@ void txn(ServiceContext& context, LongReads* long_reads, rpc::Call& call,
     start_read(context, *long_reads, message, std::move(identity), answer.untyped());
     return;
   }
-  propose_if_it_fits(context, *long_reads, identity, message, request, answer.untyped());
+  propose_write(context, *long_reads, identity, request, answer.untyped());
 }
 
 // Deletes the data that the compaction has made unnecessary, in small steps, and then answers.

@@ -332,6 +332,21 @@ TEST_F(LockServicesTest, ALockThatWasReleasedInASnapshotIsGranted) {
   EXPECT_EQ(key_of(second), "L/2");
 }
 
+TEST_F(LockServicesTest, WaitersAndObserversNoticeTheLastKeysOfAHugeDeletion) {
+  const Pending holder = lock(1);
+  const Pending waiter = lock(2);
+  const Pending leader = campaign(1, "a");
+  const Pending candidate = campaign(2, "b");
+  const Pending observer = observe();
+  for (const char letter : std::string{"ABCD"}) {  // these keys fill the first slice
+    const std::string key(kv::StoreLimits{}.batch_bytes / 4, letter);
+    propose(kv::PutRequest{.key = key, .value = "v", .lease = 1});
+  }
+  revoke(1);
+  EXPECT_EQ(key_of(waiter), "L/2");
+  EXPECT_THAT(values_of(observer), testing::ElementsAre("a", "b"));
+}
+
 TEST_F(LockServicesTest, NoLockIsGrantedFromOutdatedData) {
   const Pending first = lock(1);
   const Pending second = lock(2);

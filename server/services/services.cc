@@ -6,7 +6,6 @@
 #include "server/monitoring/health_pages.h"
 #include "server/monitoring/metrics_page.h"
 #include "server/monitoring/peer_pages.h"
-#include "server/store/deletion_memory.h"
 
 namespace quorate::server {
 namespace {
@@ -23,8 +22,7 @@ std::function<std::int64_t()> date_source(env::Env& env) {
 
 Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
                    const ServiceSettings& settings, const MemberParts& parts)
-    : env_(env),
-      loop_(loop),
+    : loop_(loop),
       tokens_([&env] { return env.now(); }, std::chrono::seconds{settings.auth_token_ttl_seconds},
               {parts.signed_tokens, date_source(env)}),
       audit_log_(tokens_, {settings.audit_keys, parts.write_audit}),
@@ -54,8 +52,7 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
       calls_(loop, context_, kTimeoutsWithoutLeader * settings.election_timeout),
       console_(loop, context_, worker_, parts.console),
       apply_times_(env, backend.stats()),
-      on_store_change_(parts.on_store_change),
-      on_large_lease_(parts.on_large_lease) {
+      on_store_change_(parts.on_store_change) {
   if (settings.auto_compaction != Retention{}) {
     compactor_ = std::make_unique<AutoCompactor>(loop, backend, settings.auto_compaction);
   }
@@ -112,9 +109,6 @@ env::StreamLayer Services::add_peer_pages(env::StreamLayer layer) {
 void Services::opened(kv::Store& store) {
   store_ = &store;
   on_store_change_(store);
-  for (const std::int64_t id : store.leases().all()) {
-    check_lease_size(id);
-  }
   hub_.begin(store);
   renewals_.begin(store);
   loop_.post([this, leases = Lessor::all_of(store.leases()), enabled = store.auth().enabled(),
@@ -162,12 +156,6 @@ void Services::applied(kv::AppliedBatch& applied) {
   if (store_ != nullptr) {
     on_store_change_(*store_);
     renewals_.applied(applied, store_->auth());
-    context_.memory_to_delete_all = kv::memory_to_delete_all(store_->keys().index());
-    for (const kv::ChangeEvent& event : applied.events) {
-      if (event.kv.lease != 0) {
-        check_lease_size(event.kv.lease);
-      }
-    }
   }
   const bool replaced = applied.replaced;
   const bool is_awaited = queues_.wants_events();
@@ -182,6 +170,7 @@ void Services::applied(kv::AppliedBatch& applied) {
     notice.tokens = std::move(applied.tokens);
     if (is_awaited) {
       notice.events = applied.events;
+      notice.omitted_deletions = applied.omitted_deletions;
     }
     loop_.post([this, notice = std::move(notice)] {
       tokens_.applied(notice);
@@ -189,29 +178,9 @@ void Services::applied(kv::AppliedBatch& applied) {
       queues_.applied(notice);
     });
   }
-  const bool has_large_deletion =
-      kv::memory_of_deletions(applied.events) > context_.settings.deletion_memory_limit / 4;
   hub_.applied(applied);
-  if (has_large_deletion) {  // the allocator would keep its memory, and take more for the next one
-    applied.events = std::vector<kv::ChangeEvent>{};
-    env_.release_memory();
-  }
   if (replaced) {
     opened(*store_);
-  }
-}
-
-// Reports a lease that exceeds the limit, and again whenever it has doubled. Forgets the report
-// when the lease has shrunk to half of the limit.
-void Services::check_lease_size(std::int64_t id) {
-  const kv::LeaseSize size = store_->leases().size_of(id);
-  const std::uint64_t needed = kv::memory_to_delete(size.keys, size.key_bytes);
-  const std::uint64_t limit = context_.settings.deletion_memory_limit;
-  if (needed <= limit / 2) {
-    reported_leases_.erase(id);
-  } else if (needed > limit && needed >= 2 * reported_leases_[id]) {
-    reported_leases_[id] = needed;
-    on_large_lease_(id, size.keys);
   }
 }
 

@@ -4,7 +4,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -96,9 +95,6 @@ class Services final : public kv::ApplyListener {
     std::function<DroppedLines()> dropped_log_lines;
     // Called by the applier when it has opened the store, and after each batch.
     std::function<void(const kv::Store&)> on_store_change;
-    // Called by the applier when the keys of a lease begin to exceed the limit for a deletion, and
-    // whenever they have doubled since.
-    std::function<void(std::int64_t id, std::uint64_t keys)> on_large_lease;
   };
 
   // `env`, `loop` and `backend` must outlive this object.
@@ -134,9 +130,7 @@ class Services final : public kv::ApplyListener {
   void begins(std::string_view command) override { apply_times_.begins(command); }
   void opened(kv::Store& store) override;
   void applied(kv::AppliedBatch& applied) override;
-  void check_lease_size(std::int64_t id);
 
-  env::Env& env_;
   env::Executor& loop_;
   Tokens tokens_;
   AuditLog audit_log_;
@@ -162,9 +156,6 @@ class Services final : public kv::ApplyListener {
   // ---- Only used by the applier
   kv::Store* store_ = nullptr;
   const std::function<void(const kv::Store&)> on_store_change_;
-  const std::function<void(std::int64_t, std::uint64_t)> on_large_lease_;
-  // The memory that the end of each large lease needed when the lease was last reported.
-  std::map<std::int64_t, std::uint64_t> reported_leases_;
   CallTimes call_times_;
   std::unique_ptr<AutoCompactor> compactor_;               // null without automatic compaction
   std::unique_ptr<CorruptionChecker> corruption_checker_;  // null without regular comparisons

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,6 +28,20 @@ struct TokenNotice {
   std::int64_t auth_revision = 0;
 };
 
+// The smallest and the largest of some keys.
+struct KeyBounds {
+  Bytes first;
+  Bytes last;
+
+  void include(const Bytes& key) {
+    if (key.text() < first.text()) {
+      first = key;
+    } else if (key.text() > last.text()) {
+      last = key;
+    }
+  }
+};
+
 struct AppliedBatch {
   std::int64_t revision = 0;   // of the store after the batch
   std::int64_t compacted = 0;  // watches can no longer start before this revision
@@ -34,7 +49,10 @@ struct AppliedBatch {
   bool auth_enabled = false;
   bool auth_changed = false;  // auth was enabled or disabled, or its rules have changed
   bool replaced = false;      // a snapshot replaced the state: forget all earlier notifications
-  std::vector<ChangeEvent> events;  // all changes of the batch, which never ends within a revision
+  std::vector<ChangeEvent> events;  // the changes of the batch, which never ends within a revision
+  // Set if `events` lacks some deletions between these keys, because they would need too much
+  // memory. The history contains them.
+  std::optional<KeyBounds> omitted_deletions;
   std::vector<LeaseNotice> leases;
   std::vector<TokenNotice> tokens;
 };

@@ -23,15 +23,16 @@ void BatchChanges::remove(std::string key) {
   batch_.remove(std::move(key));
 }
 
+EngineBatch BatchChanges::take_slice() {
+  records_.clear();
+  return batch_.extract([](std::string_view key) {
+    return key.starts_with(kChangeSpace) || key.starts_with(kPageSpace) || key == kKeyCountKey;
+  });
+}
+
 void BatchChanges::clear() {
-  constexpr std::size_t kMaxReusedChanges = 16'384;
-  const bool was_large = records_.size() > kMaxReusedChanges;
   records_.clear();
   batch_.clear();
-  if (was_large) {
-    records_.shrink_to_fit();
-    batch_ = EngineBatch{};
-  }
 }
 
 void BatchChanges::add_to_digest(std::string_view bytes) {

@@ -41,7 +41,9 @@ class BatchChanges {
   }
   [[nodiscard]] std::size_t changes() const { return records_.size(); }
   [[nodiscard]] EngineBatch& batch() { return batch_; }
-  // Removes all changes. Keeps the memory for the next batch, unless this one was unusually large.
+  // Removes and returns the changes of keys and their summaries. The other records stay.
+  EngineBatch take_slice();
+  // Removes all changes, but keeps the memory for the next batch.
   void clear();
 
  private:

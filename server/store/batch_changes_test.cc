@@ -5,19 +5,18 @@
 namespace quorate::kv {
 namespace {
 
-TEST(BatchChanges, KeepTheMemoryOfASmallBatchButNotOfAHugeOne) {
+TEST(BatchChanges, ASliceHasOnlyTheChangesAndLeavesTheDigestAlone) {
   BatchChanges changes;
-  const auto capacity_after = [&](std::uint32_t count) {
-    for (std::uint32_t sub = 0; sub < count; ++sub) {
-      changes.add_change({2, sub}, {});
-    }
-    const std::uint64_t digest = changes.digest();
-    changes.clear();
-    EXPECT_EQ(changes.digest(), digest);
-    return changes.batch().operations().capacity();
-  };
-  EXPECT_GE(capacity_after(100), 100U);
-  EXPECT_EQ(capacity_after(20'000), 0U);
+  changes.put(std::string{kCompactedKey}, "1");
+  changes.add_change({2, 0}, {});
+  const std::uint64_t digest = changes.digest();
+  const EngineBatch slice = changes.take_slice();
+  ASSERT_EQ(slice.operations().size(), 1U);
+  EXPECT_EQ(slice.operations()[0].key, change_key({2, 0}));
+  ASSERT_EQ(changes.batch().operations().size(), 1U);
+  EXPECT_EQ(changes.batch().operations()[0].key, kCompactedKey);
+  EXPECT_EQ(changes.find({2, 0}), nullptr);
+  EXPECT_EQ(changes.digest(), digest);
 }
 
 }  // namespace

@@ -57,42 +57,52 @@ Result<PutResponse> OperationExecutor::put(const PutRequest& request) {
   const Revision revision = next();
   Bytes record = encode_change(change);
   add_event(change, revision, record);
-  leases_.attach(keys_.change(known, revision, change, std::move(record)), change.lease);
+  state_.leases.attach(keys_.change(known, revision, change, std::move(record)), change.lease);
   response.revision = revision.main;
   return response;
 }
 
 Result<DeleteRangeResponse> OperationExecutor::delete_range(const DeleteRangeRequest& request) {
   ++keys_.tally().deletes;
-  std::vector<IndexedKey*> to_delete;
+  DeleteRangeResponse response;
+  const auto delete_next = [&](IndexedKey& key) -> Result<void> {
+    if (response.deleted++ == 0 && request.prev_kv) {
+      auto previous = read({.key = request.key, .range_end = request.range_end}, budget_);
+      QUORATE_RETURN_IF_ERROR(previous);
+      response.previous = std::move(previous->kvs);
+      response.unread = std::move(previous->unread);
+    }
+    return delete_key(key);
+  };
+  Result<void> done;
   keys_.index().scan({request.key, request.range_end}, [&](IndexedKey& key) {
     if (key.is_live()) {
-      to_delete.push_back(&key);
+      done = delete_next(key);
     }
-    return true;
+    return done.has_value();
   });
-  DeleteRangeResponse response;
-  if (request.prev_kv && !to_delete.empty()) {
-    auto previous = read({.key = request.key, .range_end = request.range_end}, budget_);
-    QUORATE_RETURN_IF_ERROR(previous);
-    response.previous = std::move(previous->kvs);
-    response.unread = std::move(previous->unread);
-  }
-  for (IndexedKey* key : to_delete) {
-    const ChangeInfo* before = key->at(begun_at_);
-    const Change change{.tombstone = true,
-                        .previous = before != nullptr ? before->revision() : Revision{},
-                        .key = key->key(),
-                        .value = {}};
-    const Revision revision = next();
-    Bytes record = encode_change(change);
-    add_event(change, revision, record);
-    leases_.attach(*key, 0);
-    keys_.change(key, revision, change, std::move(record));
-  }
-  response.deleted = static_cast<std::int64_t>(to_delete.size());
+  QUORATE_RETURN_IF_ERROR(done);
   response.revision = revision();
   return response;
+}
+
+Result<void> OperationExecutor::delete_key(IndexedKey& key) {
+  if (keys_.tally().batch_memory - slice_begin_ >= keys_.limits().batch_bytes) {
+    QUORATE_RETURN_IF_ERROR(state_.write_slice());
+    slice_begin_ = keys_.tally().batch_memory;
+    has_written_slice_ = true;
+  }
+  const ChangeInfo* before = key.at(begun_at_);
+  const Change change{.tombstone = true,
+                      .previous = before != nullptr ? before->revision() : Revision{},
+                      .key = key.key(),
+                      .value = {}};
+  const Revision revision = next();
+  Bytes record = encode_change(change);
+  add_event(change, revision, record);
+  state_.leases.attach(key, 0);
+  keys_.change(&key, revision, change, std::move(record));
+  return {};
 }
 
 Result<RangeResponse> OperationExecutor::range(const RangeRequest& request) {
@@ -151,7 +161,8 @@ Result<TxnResponse> OperationExecutor::txn(const TxnRequest& request,
 }
 
 void OperationExecutor::add_event(const Change& change, Revision revision, const Bytes& record) {
-  if (events_ == nullptr) {
+  AppliedBatch* const applied = state_.applied;
+  if (applied == nullptr) {
     return;
   }
   ChangeEvent event{.kind = change.tombstone ? EventKind::kDelete : EventKind::kPut,
@@ -161,7 +172,13 @@ void OperationExecutor::add_event(const Change& change, Revision revision, const
                     .previous = {}};
   // The event shares the memory of the record.
   event.kv = key_value_of(record, change, revision);
-  events_->push_back(std::move(event));
+  if (!change.tombstone || !has_written_slice_) {
+    applied->events.push_back(std::move(event));
+  } else if (applied->omitted_deletions) {
+    applied->omitted_deletions->include(event.kv.key);
+  } else {
+    applied->omitted_deletions = {event.kv.key, event.kv.key};
+  }
 }
 
 namespace {
@@ -188,8 +205,7 @@ Result<StoreOutcome> answered(Result<T> done) {
   return StoreOutcome{.refusal = StoreRefusal::kNone, .revision = 0, .response = std::move(*done)};
 }
 
-Result<StoreOutcome> run(StoreState& state, const TxnRequest& request, ReadBudget budget,
-                         std::vector<ChangeEvent>* events) {
+Result<StoreOutcome> run(StoreState& state, const TxnRequest& request, ReadBudget budget) {
   const auto chosen = choose_path(state.keys, request, budget);
   QUORATE_RETURN_IF_ERROR(chosen);
   const std::optional<TxnPath>& path = *chosen;
@@ -200,8 +216,7 @@ Result<StoreOutcome> run(StoreState& state, const TxnRequest& request, ReadBudge
   if (refusal != StoreRefusal::kNone) {
     return refused(refusal);
   }
-  return answered(
-      OperationExecutor{state.keys, state.leases, events, state.read_budget}.txn(request, *path));
+  return answered(OperationExecutor{state}.txn(request, *path));
 }
 
 class CommandExecutor {
@@ -221,14 +236,14 @@ class CommandExecutor {
     if (refusal != StoreRefusal::kNone) {
       return refused(refusal);
     }
-    return answered(executor().put(request));
+    return answered(OperationExecutor{state_}.put(request));
   }
   Result<StoreOutcome> operator()(const DeleteRangeRequest& request) {
     const StoreRefusal refusal = check(request);
     if (refusal != StoreRefusal::kNone) {
       return refused(refusal);
     }
-    return answered(executor().delete_range(request));
+    return answered(OperationExecutor{state_}.delete_range(request));
   }
   Result<StoreOutcome> operator()(const TxnRequest& request) {
     const StoreRefusal refusal = check(request, kAnySize);
@@ -237,7 +252,7 @@ class CommandExecutor {
     if (refusal != StoreRefusal::kNone) {
       return refused(refusal);
     }
-    return run(state_, request, limit, events());
+    return run(state_, request, limit);
   }
   Result<StoreOutcome> operator()(const CompactRequest& request) {
     return outcome_of(state_.keys.compact(request.revision));
@@ -256,9 +271,9 @@ class CommandExecutor {
     if (state_.leases.find(request.id) == nullptr) {
       return refused(StoreRefusal::kLeaseNotFound);
     }
-    OperationExecutor deleting = executor();
-    for (const std::string& key : state_.leases.keys(request.id)) {
-      QUORATE_RETURN_IF_ERROR(deleting.delete_range({.key = key, .range_end = {}}));
+    OperationExecutor deleting{state_};
+    while (const IndexedKey* key = state_.leases.first_key(request.id)) {
+      QUORATE_RETURN_IF_ERROR(deleting.delete_range({.key = key->key(), .range_end = {}}));
     }
     state_.leases.remove(request.id);
     add_notice({LeaseNotice::NoticeKind::kRevoked, request.id, 0});
@@ -305,12 +320,6 @@ class CommandExecutor {
   }
 
  private:
-  std::vector<ChangeEvent>* events() {
-    return state_.applied != nullptr ? &state_.applied->events : nullptr;
-  }
-  OperationExecutor executor() {
-    return OperationExecutor{state_.keys, state_.leases, events(), state_.read_budget};
-  }
   // Changes or deletes a user, and invalidates its tokens.
   Result<StoreOutcome> change_user(const auto& request) {
     const StoreRefusal refusal = state_.auth.change(request);
@@ -369,7 +378,7 @@ Result<StoreOutcome> execute_read(StoreState& state, const Caller& caller,
   if (refusal != StoreRefusal::kNone) {
     return refused(refusal, state.keys.revision());
   }
-  auto outcome = run(state, request, state.read_budget, nullptr);
+  auto outcome = run(state, request, state.read_budget);
   if (outcome && outcome->refusal == StoreRefusal::kTooCostly) {
     outcome->refusal = StoreRefusal::kNone;
     outcome->undecided = std::make_shared<TxnReader>(state.keys, request);

@@ -2,7 +2,7 @@
 #pragma once
 
 #include <cstdint>
-#include <vector>
+#include <functional>
 
 #include "base/result.h"
 #include "server/store/apply_listener.h"
@@ -17,6 +17,17 @@
 
 namespace quorate::kv {
 
+// The parts of the store that a command reads and changes.
+struct StoreState {
+  Keyspace& keys;
+  Leases& leases;
+  Auth& auth;
+  ClusterSettings& settings;
+  AppliedBatch* applied = nullptr;                     // null: do not collect events and notices
+  std::function<Result<void>()> write_slice = {};      // Store::write_slice(); empty for a read
+  ReadBudget read_budget = keys.limits().read_budget;  // for the pairs of the response
+};
+
 // OperationExecutor: executes the operations of one command. All of its changes get the same main
 // revision.
 //
@@ -25,14 +36,7 @@ namespace quorate::kv {
 // checked the operations, so only a failure of the storage engine can cause an error.
 class OperationExecutor {
  public:
-  // Appends an event for each change to `events`, unless `events` is null.
-  OperationExecutor(Keyspace& keys, Leases& leases, std::vector<ChangeEvent>* events,
-                    ReadBudget budget)
-      : keys_(keys),
-        leases_(leases),
-        events_(events),
-        begun_at_(keys.revision()),
-        budget_(budget) {}
+  explicit OperationExecutor(StoreState& state) : state_(state) {}
 
   // These two functions treat the previous pairs like a range. So large ones are read only by the
   // member that answers the client, and never during a replay of the log.
@@ -51,26 +55,18 @@ class OperationExecutor {
   Result<TxnResponse> txn(const TxnRequest& request, TxnPath::const_iterator& step);
   // Reads the range as it is now, or leaves it to another thread if the budget does not suffice.
   Result<RangeResponse> read(const RangeRequest& request, ReadBudget& budget);
+  Result<void> delete_key(IndexedKey& key);
   Revision next();
-  // Appends an event for the change if the caller wants events.
+  // Reports the change in the applied batch, if the caller wants events.
   void add_event(const Change& change, Revision revision, const Bytes& record);
 
-  Keyspace& keys_;
-  Leases& leases_;
-  std::vector<ChangeEvent>* events_;
-  std::int64_t begun_at_;
+  StoreState& state_;
+  Keyspace& keys_ = state_.keys;
+  const std::int64_t begun_at_ = keys_.revision();
   std::uint32_t changes_ = 0;
-  ReadBudget budget_;
-};
-
-// The parts of the store that a command reads and changes.
-struct StoreState {
-  Keyspace& keys;
-  Leases& leases;
-  Auth& auth;
-  ClusterSettings& settings;
-  AppliedBatch* applied = nullptr;                     // null: do not collect events and notices
-  ReadBudget read_budget = keys.limits().read_budget;  // for the pairs of the response
+  ReadBudget budget_ = state_.read_budget;
+  std::uint64_t slice_begin_ = keys_.tally().batch_memory;
+  bool has_written_slice_ = false;
 };
 
 // Returns an error only if the storage engine fails. A refused command is a normal outcome.

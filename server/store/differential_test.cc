@@ -58,7 +58,9 @@ TEST(StoreDifferential, BehavesLikeTheReferenceImplementation) {
     all.replayed += test.tally().replayed;
     all.restores += test.tally().restores;
     all.events += test.tally().events;
+    all.omitted_events += test.tally().omitted_events;
   }
+  EXPECT_GT(all.omitted_events, 20);
   EXPECT_GT(all.compactions, 30);
   EXPECT_GT(all.crashes, 15);
   EXPECT_GT(all.replayed, 100);

@@ -21,6 +21,10 @@
 
 namespace quorate::kv {
 
+// With these limits, a deletion is written in slices of two keys, and a slice often ends a page.
+inline constexpr StoreLimits kTinySlices{
+    .batch_bytes = 500, .pages = {.summary_bytes = 60}, .transfer_step_bytes = 150};
+
 // A place for the data of a store: in memory for MemoryEngine, and on disk for RocksEngine.
 class StorageLocation {
  public:
@@ -172,6 +176,7 @@ class DifferentialTest final : public ApplyListener {
     int replayed = 0;
     int restores = 0;
     int events = 0;
+    int omitted_events = 0;
   };
   const Tally& tally() const { return tally_; }
 
@@ -249,11 +254,27 @@ class DifferentialTest final : public ApplyListener {
     }
     for (ChangeEvent& event : applied.events) {
       ++tally_.events;
+      add_omitted(applied, event.revision);
       reported_.push_back(std::move(event));
     }
+    add_omitted(applied, {applied.revision + 1, 0});
   }
 
  private:
+  // Adds the changes before `next` that have no event. The batch must have announced them.
+  void add_omitted(const AppliedBatch& applied, Revision next) {
+    while (reported_.size() < reference_.all.size() &&
+           reference_.all[reported_.size()].revision < next) {
+      const ChangeEvent event = reference_.event_of(reference_.all[reported_.size()]);
+      ASSERT_TRUE(applied.omitted_deletions && event.kind == EventKind::kDelete);
+      EXPECT_GE(event.kv.key.text(), applied.omitted_deletions->first.text());
+      EXPECT_LE(event.kv.key.text(), applied.omitted_deletions->last.text());
+      ++tally_.events;
+      ++tally_.omitted_events;
+      reported_.push_back(event);
+    }
+  }
+
   // Runs the cleaner to its end, and returns the keys of the remaining records of changes.
   static std::vector<std::string> changes_after_cleaning(Store& store) {
     while (store.clean(100).value()) {
@@ -417,7 +438,7 @@ class DifferentialTest final : public ApplyListener {
     slow_read_ = {};
     store_.reset();
     location_ = std::move(other);
-    store_ = std::make_unique<Store>(location_->engine(), this);
+    store_ = std::make_unique<Store>(location_->engine(), this, kCommandVersion, kTinySlices);
     ASSERT_TRUE(store_->open().has_value());
     ASSERT_TRUE(store_->restore(folder, position).has_value());
     ASSERT_EQ(store_->persisted().value(), position);
@@ -428,7 +449,7 @@ class DifferentialTest final : public ApplyListener {
   std::string reopen() {
     slow_read_ = {};
     store_.reset();
-    store_ = std::make_unique<Store>(location_->engine(), this);
+    store_ = std::make_unique<Store>(location_->engine(), this, kCommandVersion, kTinySlices);
     const auto position = store_->open();
     EXPECT_TRUE(position.has_value()) << (position.has_value() ? "" : position.error().message);
     return position.has_value() ? position.value() : std::string{};

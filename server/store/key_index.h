@@ -171,6 +171,10 @@ class KeyIndex {
 
   // Locks the index. A waiting thread holds `next_in_line_`, so the current owner cannot take the
   // lock again before that thread has had its turn.
+  void lock(IndexLock& lock) const {
+    const MutexLock waiting{next_in_line_};
+    lock.emplace(mutex_);
+  }
   [[nodiscard]] IndexLock lock() const {
     const MutexLock waiting{next_in_line_};
     return IndexLock{std::in_place, mutex_};

@@ -93,10 +93,9 @@ std::vector<std::int64_t> Leases::all() const {
   return ids;
 }
 
-std::vector<std::string> Leases::keys(std::int64_t id) const {
-  std::vector<std::string> keys;
-  for_each_key(id, [&keys](std::string_view key) { keys.emplace_back(key); });
-  return keys;
+const IndexedKey* Leases::first_key(std::int64_t id) const {
+  const auto at = leases_.find(id);
+  return at != leases_.end() && !at->second.keys.empty() ? *at->second.keys.begin() : nullptr;
 }
 
 void Leases::for_each_key(std::int64_t id, absl::FunctionRef<void(std::string_view)> visit) const {

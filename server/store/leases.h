@@ -55,9 +55,9 @@ class Leases {
   [[nodiscard]] std::vector<std::int64_t> all() const;
   // Returns the bytes for which all leases count in the quota.
   [[nodiscard]] std::uint64_t bytes() const { return leases_.size() * kLeaseCost; }
-  // Returns the keys of the lease in order. The result is empty if the lease does not exist.
-  [[nodiscard]] std::vector<std::string> keys(std::int64_t id) const;
-  // Visits the same keys without copying them. Requires: `visit` does not change the store.
+  // Returns null if the lease has no key, or does not exist.
+  [[nodiscard]] const IndexedKey* first_key(std::int64_t id) const;
+  // Visits the keys of the lease in order. Requires: `visit` does not change the store.
   void for_each_key(std::int64_t id, absl::FunctionRef<void(std::string_view)> visit) const;
   // Returns zeros if the lease does not exist.
   [[nodiscard]] LeaseSize size_of(std::int64_t id) const;

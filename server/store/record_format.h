@@ -35,6 +35,7 @@ inline constexpr std::string_view kCleanedKey = "!cleaned";      // progress of 
 inline constexpr std::string_view kKeyCountKey = "!keys";        // approximate size of the index
 inline constexpr std::string_view kSettingsKey = "!settings";    // cluster version, quota
 inline constexpr std::string_view kAuthKey = "!auth";            // enabled, auth revision
+inline constexpr std::string_view kSlicesKey = "!slices";        // see Store::write_slice()
 inline constexpr std::string_view kBumpMarkKey = "!bump";        // see store_transfer.h
 
 static_assert(kPageSpace == kChangeSpace + 1, "scans of the other records skip both as one range");

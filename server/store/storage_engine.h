@@ -20,6 +20,7 @@
 #include <string>
 #include <string_view>
 #include <system_error>
+#include <utility>
 #include <vector>
 
 #include <absl/functional/function_ref.h>
@@ -81,6 +82,14 @@ class EngineBatch {
   }
   void remove(std::string key) { operations_.push_back({std::move(key), {}, true}); }
   void clear() { operations_.clear(); }
+  // Moves the operations on some keys into a new batch. Both batches keep their order.
+  EngineBatch extract(absl::FunctionRef<bool(std::string_view key)> is_wanted) {
+    EngineBatch wanted;
+    for (Operation& each : std::exchange(operations_, {})) {
+      (is_wanted(each.key) ? wanted : *this).operations_.push_back(std::move(each));
+    }
+    return wanted;
+  }
   [[nodiscard]] bool empty() const { return operations_.empty(); }
   [[nodiscard]] const std::vector<Operation>& operations() const { return operations_; }
 

@@ -20,6 +20,23 @@ namespace {
 // The cleaner examines this many old changes for each new change, so it keeps up with all writes.
 constexpr std::size_t kCleanupPerChange = 2;
 
+// Removes the records from the key `from` to the last key of the same type, in several writes.
+Result<void> remove_records(StorageEngine& engine, std::string from, std::size_t step_bytes) {
+  const std::string to(1, static_cast<char>(from.front() + 1));
+  while (true) {
+    EngineBatch batch;
+    QUORATE_RETURN_IF_ERROR(engine.scan(from, to, [&](std::string_view key, std::string_view) {
+      batch.remove(std::string{key});
+      return batch.operations().size() * sizeof(EngineBatch::Operation) < step_bytes;
+    }));
+    if (batch.empty()) {
+      return {};
+    }
+    from = batch.operations().back().key;
+    QUORATE_RETURN_IF_ERROR(engine.write(batch));
+  }
+}
+
 }  // namespace
 
 Store::Store(std::unique_ptr<StorageEngine> engine, ApplyListener* listener, std::uint8_t version,
@@ -58,6 +75,7 @@ Result<void> Store::load() {
   if (!format.value()) {
     pending_.put_local(std::string{kFormatKey}, kStoreFormat);
   }
+  QUORATE_RETURN_IF_ERROR(remove_slices());
   count_cache_ = std::make_shared<RangeCountCache>(keys_.limits().cached_counts);
   // Keys refer to their leases, so the leases must be loaded first.
   QUORATE_RETURN_IF_ERROR(leases_.load(*engine_));
@@ -143,7 +161,7 @@ Result<void> Store::execute_until(std::size_t max_bytes, std::span<const std::st
     if (listener_ != nullptr) {
       listener_->begins(command);
     }
-    auto outcome = execute(command);
+    auto outcome = execute(command, lock);
     if (!outcome) {
       return fail(outcome.error());
     }
@@ -174,7 +192,7 @@ Result<void> Store::add_view(std::span<StoreOutcome> outcomes) {
   return {};
 }
 
-Result<StoreOutcome> Store::execute(std::string_view bytes) {
+Result<StoreOutcome> Store::execute(std::string_view bytes, IndexLock& lock) {
   // All members must refuse the same commands. So the cluster version decides which commands are
   // too new, and not the version of this binary.
   const bool early = version_of(bytes) > settings_.cluster_version().commands;
@@ -186,11 +204,46 @@ Result<StoreOutcome> Store::execute(std::string_view bytes) {
     return StoreOutcome{
         .refusal = StoreRefusal::kMalformed, .revision = keys_.revision(), .response = {}};
   }
-  StoreState state{keys_, leases_, auth_, settings_, listener_ != nullptr ? &applied_ : nullptr};
+  StoreState state{
+      keys_, leases_, auth_, settings_, listener_ != nullptr ? &applied_ : nullptr, [this, &lock] {
+        return write_slice(lock);
+      }};
   if (queued_response_bytes_ > keys_.limits().queued_response_bytes) {
     state.read_budget = kNoBudget;
   }
   return kv::execute(state, *command);
+}
+
+// Writes the changes of the batch so far, because a deletion is too large to keep in memory. No
+// reader sees them yet: views are taken only between batches. All other records wait for commit(),
+// which also removes the mark kSlicesKey. If a crash leaves the mark, load() removes the slices,
+// and the log repeats the batch.
+Result<void> Store::write_slice(IndexLock& lock) {
+  EngineBatch slice = pending_.take_slice();
+  slice.put(std::string{kSlicesKey}, {});
+  pending_.batch().remove(std::string{kSlicesKey});
+  lock.reset();  // the write may wait for the disk
+  Result<void> written = engine_->write(slice);
+  keys_.index().lock(lock);
+  return written;
+}
+
+// Removes the changes and summaries after the last complete batch, if write_slice() has left any.
+Result<void> Store::remove_slices() {
+  const auto mark = engine_->get(kSlicesKey);
+  QUORATE_RETURN_IF_ERROR(mark);
+  if (!mark->has_value()) {
+    return {};
+  }
+  const auto progress = StoreProgress::read(*engine_);
+  QUORATE_RETURN_IF_ERROR(progress);
+  const Revision first{progress->revision + 1, 0};
+  const std::size_t step = keys_.limits().transfer_step_bytes;
+  QUORATE_RETURN_IF_ERROR(remove_records(*engine_, page_key(first), step));
+  QUORATE_RETURN_IF_ERROR(remove_records(*engine_, change_key(first), step));
+  EngineBatch batch;
+  batch.remove(std::string{kSlicesKey});
+  return engine_->write(batch);
 }
 
 Result<void> Store::commit(std::string_view position) {

@@ -78,7 +78,7 @@ class Store final : public StateMachine {
   // Sets the size of the taken outcomes that are still in memory (see StoreLimits).
   void set_queued_response_bytes(std::size_t bytes) { queued_response_bytes_ = bytes; }
   // Executes the commands in order and appends an outcome for each. Stores all changes and
-  // `position` in one write. Refuses commands that are invalid or newer than the cluster version.
+  // `position` atomically. Refuses commands that are invalid or newer than the cluster version.
   // Returns an error and stores nothing if this member does not support a command that the cluster
   // version allows.
   Result<void> execute_batch(std::span<const std::string_view> commands, std::string_view position,
@@ -149,7 +149,9 @@ class Store final : public StateMachine {
   Result<void> execute_until(std::size_t max_bytes, std::span<const std::string_view> commands,
                              const PositionAfter& position_after,
                              std::vector<StoreOutcome>& outcomes);
-  Result<StoreOutcome> execute(std::string_view bytes);
+  Result<StoreOutcome> execute(std::string_view bytes, IndexLock& lock);
+  Result<void> write_slice(IndexLock& lock);
+  Result<void> remove_slices();
   Result<void> load();
   void notify_listener(bool replaced);
   Result<void> commit(std::string_view position);

@@ -17,6 +17,12 @@
 
 namespace quorate::kv {
 
+// Returns whether the batch is a slice of a deletion, which Store::write_slice() has written.
+inline bool is_slice(const EngineBatch& batch) {
+  return !batch.empty() && batch.operations().back().key == kSlicesKey &&
+         !batch.operations().back().removes;
+}
+
 class StoreFixture {
  public:
   explicit StoreFixture(ApplyListener* listener = nullptr, std::uint8_t commands = kCommandVersion)

@@ -42,6 +42,7 @@ struct StoreLimits {
   ReadBudget read_budget = {};
   ReadSlice read_slice = {};
   // A batch ends with the command at which its changes and responses reach this size in memory.
+  // A larger deletion is written in slices of this size.
   std::size_t batch_bytes = std::size_t{4} << 20U;
   // While responses of this size wait for the event loop or for slow clients, commands leave all
   // their ranges unread. Small responses do not count, and are sent even to a slow client.

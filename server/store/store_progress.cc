@@ -20,7 +20,7 @@ Error disagreement(const std::string& what) {
 
 }  // namespace
 
-Result<StoreProgress> StoreProgress::load(const EngineReader& engine, const Keyspace& keys) {
+Result<StoreProgress> StoreProgress::read(const EngineReader& engine) {
   const auto record = engine.get(kProgressKey);
   QUORATE_RETURN_IF_ERROR(record);
   StoreProgress stored;
@@ -34,6 +34,13 @@ Result<StoreProgress> StoreProgress::load(const EngineReader& engine, const Keys
       return disagreement(in.error().message);
     }
   }
+  return stored;
+}
+
+Result<StoreProgress> StoreProgress::load(const EngineReader& engine, const Keyspace& keys) {
+  const auto progress = read(engine);
+  QUORATE_RETURN_IF_ERROR(progress);
+  const StoreProgress& stored = *progress;
   if (stored.revision != keys.revision() || stored.live_keys != keys.live_keys()) {
     return disagreement(fmt::format("it has {} keys at revision {} instead of {} at revision {}",
                                     keys.live_keys(), keys.revision(), stored.live_keys,

@@ -15,6 +15,7 @@ struct StoreProgress {
   std::uint64_t live_keys = 0;
   std::uint64_t digest = 0;  // see BatchChanges::digest()
 
+  static Result<StoreProgress> read(const EngineReader& engine);
   // Returns the stored progress. Fails with kCorrupt if the loaded keys do not agree with it.
   static Result<StoreProgress> load(const EngineReader& engine, const Keyspace& keys);
   void add_to(EngineBatch& batch) const;

@@ -1,6 +1,5 @@
 #include "server/watch/event_feed.h"
 
-#include <algorithm>
 #include <span>
 #include <utility>
 
@@ -18,6 +17,17 @@ std::size_t memory_of(std::span<const kv::ChangeEvent> events) {
     bytes += event.previous ? event.previous->value.size() : 0;
   }
   return bytes;
+}
+
+// Returns the bounds of all changed keys. Requires: the batch has a change.
+kv::KeyBounds bounds_of(const kv::AppliedBatch& applied) {
+  kv::KeyBounds bounds = applied.omitted_deletions
+                             ? *applied.omitted_deletions
+                             : kv::KeyBounds{applied.events[0].kv.key, applied.events[0].kv.key};
+  for (const kv::ChangeEvent& event : applied.events) {
+    bounds.include(event.kv.key);
+  }
+  return bounds;
 }
 
 // Adds previous values to the events, as far as the applier's budget for reads allows. Returns
@@ -75,7 +85,8 @@ std::optional<EventFeed::Item> EventFeed::take(kv::AppliedBatch& applied) {
   if (batch.replaced || !wants_previous) {
     recent_values_.clear();
   }
-  const bool is_empty = applied.events.empty() && !batch.auth_changed && !batch.replaced;
+  const bool is_empty = applied.events.empty() && !applied.omitted_deletions &&
+                        !batch.auth_changed && !batch.replaced;
   if (is_empty || !is_open_.load() || skips_batches_.load()) {
     return std::nullopt;
   }
@@ -83,10 +94,8 @@ std::optional<EventFeed::Item> EventFeed::take(kv::AppliedBatch& applied) {
     skips_batches_.store(true);
     return SkippedBatches{};
   }
-  if (applied.events.size() > limits_.comparisons_per_turn) {
-    const auto [first, last] = std::ranges::minmax_element(
-        applied.events, {}, [](const kv::ChangeEvent& event) { return event.kv.key.text(); });
-    return LargeBatch{std::move(batch), first->kv.key, last->kv.key};
+  if (applied.omitted_deletions || applied.events.size() > limits_.comparisons_per_turn) {
+    return LargeBatch{std::move(batch), bounds_of(applied)};
   }
   if (wants_previous) {
     QUORATE_ASSERT(store_ != nullptr);

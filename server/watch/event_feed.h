@@ -35,8 +35,7 @@ struct EventBatch {
 // A batch without its events, because they are too many for the event loop.
 struct LargeBatch {
   EventBatch batch;
-  Bytes first_key;
-  Bytes last_key;
+  kv::KeyBounds keys;
 };
 // The feed skips all batches from now on, until resume() is called.
 struct SkippedBatches {};

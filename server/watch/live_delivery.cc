@@ -35,11 +35,11 @@ void LiveDelivery::on_batch(EventBatch batch) {
 // others stay live, so that a compaction cannot cancel them.
 void LiveDelivery::on_large_batch(LargeBatch large) {
   QUORATE_ASSERT(large.batch.events.empty());
-  const std::string_view first = large.first_key.text();
+  const std::string_view first = large.keys.first.text();
   for (auto& [key, watch] : watches_) {
     const kv::KeyRange range = watch.spec.range();
     const bool overlaps =
-        range.first <= large.last_key.text() && (range.first >= first || range.contains(first));
+        range.first <= large.keys.last.text() && (range.first >= first || range.contains(first));
     if (watch.is<Watch::Live>() && overlaps) {
       watches_.fall_behind(watch, large.batch.before, ResumeFrom::kHistory);
     }

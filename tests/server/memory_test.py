@@ -4,8 +4,6 @@ import contextlib
 import http.client
 import itertools
 import json
-import re
-import shlex
 import socket
 import struct
 from concurrent.futures import ThreadPoolExecutor
@@ -17,7 +15,6 @@ from harness import TIMEOUT, encoded, run, until
 from harness.http2 import (DATA, END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, WINDOW_UPDATE, frame, grpc_head,
                            received_frames)
 from harness.methods import methods
-from harness.pages import blocks
 
 MIB = 1 << 20
 METHODS = methods()
@@ -137,78 +134,28 @@ def put_without_values(member, keys, lease=0):
             txn.call(channel, [txn.request(success=puts)], 1, (), TIMEOUT)
 
 
-@pytest.mark.parametrize("key_size, key_count, is_watched", [(50, 400_000, False), (2000, 15_000, True)])
-def test_only_deletions_that_fit_into_the_budget_are_accepted(cluster, key_size, key_count, is_watched):
+@pytest.mark.parametrize("key_size, key_count, by_lease", [(26, 400_000, True), (50, 400_000, False), (2000, 15_000, False)])
+def test_a_huge_deletion_is_one_revision_and_stays_within_the_budget(cluster, key_size, key_count, by_lease):
     member = cluster.start_single("--memory-budget=256MiB")
-    put_without_values(member, [key(number).ljust(key_size) for number in range(key_count)])
+    member.call("lease/grant", ID=1, TTL=3600)
+    put_without_values(member, [key(number).ljust(key_size) for number in range(key_count)], lease=int(by_lease))
+    watch = Call(member, "Watch.Watch", create_request={"key": b"k", "range_end": b"l"}).responses()
+    assert next(watch).created
 
-    status, refusal = member.try_call("kv/deleterange", key=encoded("k"), range_end=encoded("l"))
-    assert status == 400
-    limit = int(re.search(r"at most (\d+) keys", refusal["message"])[1])
-    if is_watched:
-        watch = Call(member, "Watch.Watch", create_request={"key": b"k", "range_end": b"l", "prev_kv": True}).responses()
-        assert next(watch).created
-    for first in range(0, key_count, limit):
-        response = member.call("kv/deleterange", key=encoded("k"), range_end=encoded(key(first + limit).decode()))
-        expected = min(limit, key_count - first)
-        assert int(response["deleted"]) == expected
-        assert not is_watched or len(next(watch).events) == expected
+    if by_lease:
+        response = member.call("lease/revoke", ID=1)
+    else:
+        response = member.call("kv/deleterange", key=encoded("k"), range_end=encoded("l"))
+    events = next(watch).events
+    assert len(events) == key_count
+    assert events[0].kv.mod_revision == events[-1].kv.mod_revision == int(response["header"]["revision"])
     print(f"peak of the resident memory: {member.memory() // MIB} MiB")
     assert member.memory() < 256 * MIB
 
-
-def run_deletion_loop(member):
-    (_, loop), = blocks("docs/server/limits.md", "sh")
-    return run("sh", "-c", loop.replace("etcdctl", shlex.join(member.etcdctl_command())))
-
-
-def test_the_loop_of_the_guide_deletes_a_large_prefix(cluster):
-    member = cluster.start_single("--memory-budget=128MiB")
-    put_without_values(member, [b"/old", b"/older", *(b"/old/%0200d" % number for number in range(25_000))])
-    done = run_deletion_loop(member)
-    assert (done.returncode, done.stdout.split(), done.stderr) == (0, ["9999", "9999", "5002"], "")
-    assert member.etcdctl("get", "--prefix", "/", "--keys-only").split() == ["/old", "/older"]
-
-
-def test_the_loop_of_the_guide_fails_if_its_step_is_too_large(cluster):
-    member = cluster.start_single("--memory-budget=128MiB")
-    put_without_values(member, [b"/old/%0500d" % number for number in range(11_000)])
-    done = run_deletion_loop(member)
-    assert done.returncode != 0 and "the deletion needs too much memory" in done.stderr
-
-
-def test_a_member_warns_before_the_end_of_a_lease_exceeds_the_budget(cluster):
-    member = cluster.start_single("--memory-budget=128MiB")
-    for lease in 0xA1, 0xB2:
-        member.call("lease/grant", ID=lease, TTL=3600)
-
-    def attach(numbers, lease):  # six such keys exceed the limit for a deletion
-        for number in numbers:
-            member.call("kv/put", key=encoded(f"{number:02}" + "k" * 1_000_000), lease=lease)
-
-    def warnings_after_stop():
-        member.stop()
-        return re.findall(r"a lease has so many keys.*lease\W+(\w+)\W+keys\W+(\d+)", member.log())
-
-    attach(range(5), 0xA1)
-    attach(range(8), 0xB2)  # each step takes its keys from the other lease
-    attach(range(7), 0xA1)
-    attach(range(6), 0xB2)
-    assert warnings_after_stop() == [("b2", "6"), ("a1", "6"), ("b2", "6")]
+    member.kill()
     member.start()
-    assert warnings_after_stop() == [("b2", "7")]
-
-
-def test_the_warnings_follow_a_growing_lease_and_name_it_like_etcdctl(cluster):
-    member = cluster.start_single("--memory-budget=128MiB")
-    member.call("lease/grant", ID=-0xA1, TTL=3600)
-    put_without_values(member, [key(number).ljust(50) for number in range(70_000)], lease=-0xA1)
-    listed = run(member.program, "ctl", f"--endpoints={member.endpoints}", "lease", "list")
-    assert listed.stdout.split() == member.etcdctl("lease", "list").split()
-    member.stop()
-    warnings = re.findall(r"a lease has so many keys.*lease\W+?(-?\w+)\W+keys\W+(\d+)", member.log())
-    # The limit allows 33,554 such keys, and each transaction adds 125.
-    assert warnings == [("-a1", "33625"), ("-a1", "67250")]
+    assert "count" not in member.call("kv/range", key=encoded("k"), range_end=encoded("l"), count_only=True)
+    assert member.memory() < 256 * MIB
 
 
 def test_lists_of_the_keys_of_a_huge_lease_stay_within_the_budget(cluster):
@@ -336,9 +283,7 @@ def test_members_with_different_budgets_apply_all_commands_alike(cluster):
     status, refusal = small.try_call("kv/range", **some_keys)
     assert status == 429 and "raise --memory-budget" in refusal["message"]
 
-    status, refusal = small.try_call("kv/deleterange", **some_keys)
-    assert status == 400 and "nothing was deleted" in refusal["message"]
-    medium.call("kv/deleterange", **some_keys)
+    small.call("kv/deleterange", **some_keys)
 
     for number in range(10):
         large.put(f"v{number}", "v" * 1_000_000)

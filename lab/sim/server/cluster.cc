@@ -452,6 +452,7 @@ class StoreRun {
     report_.counts.insert(operator_.counts().begin(), operator_.counts().end());
     report_.counts.insert({{"elections", shared_.elections},
                            {"snapshots installed", shared_.snapshots_installed},
+                           {"unfinished deletions removed", shared_.unfinished_deletions},
                            {"members added", replacements_.counts().added},
                            {"learners promoted", replacements_.counts().promoted},
                            {"members removed", replacements_.counts().removed},

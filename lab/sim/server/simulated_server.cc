@@ -67,7 +67,9 @@ class SimulatedEngine final : public kv::MemoryEngine {
   Result<void> open() override {
     QUORATE_RETURN_IF_ERROR(files_.make_directory(settings_.directory));
     QUORATE_RETURN_IF_ERROR(files_.sync_directory(env::parent_of(settings_.directory)));
-    return MemoryEngine::open();
+    QUORATE_RETURN_IF_ERROR(MemoryEngine::open());
+    shared_.unfinished_deletions += MemoryEngine::get(kv::kSlicesKey)->has_value() ? 1 : 0;
+    return {};
   }
   [[nodiscard]] Result<std::optional<Bytes>> get(std::string_view key) const override {
     QUORATE_RETURN_IF_ERROR(check_disk_());
@@ -87,7 +89,9 @@ class SimulatedEngine final : public kv::MemoryEngine {
   }
   Result<void> write(const kv::EngineBatch& batch) override {
     if (shared_.failing_store != &machine_) {
-      return MemoryEngine::write(batch);
+      QUORATE_RETURN_IF_ERROR(MemoryEngine::write(batch));
+      flush_some_slices(batch);
+      return {};
     }
     shared_.failing_store = nullptr;
     const Error damage = corrupt("a simulated table is damaged");
@@ -100,6 +104,15 @@ class SimulatedEngine final : public kv::MemoryEngine {
   }
 
  private:
+  // RocksDB flushes its full write buffers in the middle of a huge deletion, and repeats a flush
+  // that has failed.
+  void flush_some_slices(const kv::EngineBatch& batch) {
+    const auto& operations = batch.operations();
+    if (!batch.empty() && operations.back().key == kv::kSlicesKey && !operations.back().removes &&
+        machine_.random().one_in(4)) {
+      static_cast<void>(flush());
+    }
+  }
   // Returns a function that a view may keep longer than the engine exists. The function does not
   // read the image, because the store holds locks under which no simulated time may pass.
   [[nodiscard]] CheckDisk make_disk_check() const {
@@ -203,9 +216,30 @@ void Recorder::applied(kv::AppliedBatch& applied) {
   next_.applied(applied);
 }
 
+// Reads the events from the engine if the batch omits some of them.
+std::vector<kv::ChangeEvent> Recorder::all_events(const kv::AppliedBatch& applied) const {
+  if (!applied.omitted_deletions) {
+    return applied.events;
+  }
+  std::vector<kv::ChangeEvent> events;
+  const auto add = [&events](std::string_view key, std::string_view record) {
+    const Bytes copy = Bytes::copy_of(record);
+    const auto [revision, change] = kv::decode_stored_change(key, copy.text()).value();
+    kv::ChangeEvent& event = events.emplace_back();
+    event.kind = change.tombstone ? kv::EventKind::kDelete : kv::EventKind::kPut;
+    event.revision = revision;
+    event.kv = kv::key_value_of(copy, change, revision);
+    return true;
+  };
+  const auto& engine = static_cast<const kv::MemoryEngine&>(store_->engine());
+  const std::string from = kv::change_key({std::max(recorded_, opened_at_) + 1, 0});
+  QUORATE_ASSERT(engine.MemoryEngine::scan(from, kv::page_key({}), add).has_value());
+  return events;
+}
+
 void Recorder::note_events(const kv::AppliedBatch& applied) {
   std::map<std::int64_t, Changes> by_revision;
-  for (const kv::ChangeEvent& event : applied.events) {
+  for (const kv::ChangeEvent& event : all_events(applied)) {
     by_revision[event.revision.main].push_back(
         {event.kind == kv::EventKind::kDelete, pair_in(event.kv)});
   }

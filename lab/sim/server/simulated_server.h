@@ -37,7 +37,8 @@ struct Shared {
   bool disks_can_fail = false;  // while it is true, a member may fail to start
   std::size_t elections = 0;
   std::size_t snapshots_installed = 0;
-  std::size_t unanswered_calls = 0;  // calls that a stopping member has not answered
+  std::size_t unfinished_deletions = 0;  // whose slices a starting member has found
+  std::size_t unanswered_calls = 0;      // calls that a stopping member has not answered
   std::map<const simenv::Machine*, SimulatedServer*> servers;  // including those that still start
   const simenv::Machine* stalled_store = nullptr;      // the machine whose store applies nothing
   const simenv::Machine* failing_store = nullptr;      // the machine whose next write finds damage
@@ -81,8 +82,12 @@ class Recorder final : public kv::ApplyListener {
 
  private:
   void begins(std::string_view command) override { next_.begins(command); }
-  void opened(kv::Store& store) override { next_.opened(store); }
+  void opened(kv::Store& store) override {
+    opened_at_ = store.keys().revision();
+    next_.opened(store);
+  }
   void applied(kv::AppliedBatch& applied) override;
+  [[nodiscard]] std::vector<kv::ChangeEvent> all_events(const kv::AppliedBatch& applied) const;
   void note_events(const kv::AppliedBatch& applied);
   void note_hash(const kv::AppliedBatch& applied);
 
@@ -91,6 +96,7 @@ class Recorder final : public kv::ApplyListener {
   Shared& shared_;
   kv::ApplyListener& next_;
   kv::Store* store_ = nullptr;
+  std::int64_t opened_at_ = 0;
   std::int64_t recorded_ = 0;  // the last recorded revision, or 0
   std::int64_t hashed_ = 0;    // the last revision whose hash was recorded, or 0
 };

@@ -181,7 +181,7 @@ class CrashImagesRun {
   static std::unique_ptr<RocksEngine> engine(const std::string& folder, rocksdb::Env& env) {
     RocksOptions options = kTinyBuffers;
     options.env = &env;
-    return std::make_unique<RocksEngine>(folder, options);
+    return std::make_unique<SliceFlushingEngine>(folder, options);
   }
   // Returns the position after the next batch, which may have no commands.
   std::size_t later_position() {
@@ -257,7 +257,7 @@ class CrashImagesRun {
     for (const auto& [name, content] : image) {
       std::ofstream{folder + "/state-1/" + name, std::ios::binary} << content;
     }
-    Store store{engine(folder, healthy_env_)};
+    Store store{engine(folder, healthy_env_), nullptr, kCommandVersion, kTinySlices};
     const auto position = store.open();
     if (!position) {
       ADD_FAILURE() << position.error().message;
@@ -280,7 +280,7 @@ class CrashImagesRun {
   const std::shared_ptr<CrashingDisk> disk_ = std::make_shared<CrashingDisk>(folder_ / "store");
   ImpatientEnv env_{disk_};
   ImpatientEnv healthy_env_{std::make_shared<CrashingDisk>(folder_ / "none")};
-  Store store_{engine(folder_ / "store", env_)};
+  Store store_{engine(folder_ / "store", env_), nullptr, kCommandVersion, kTinySlices};
   std::size_t position_ = 0;
   std::size_t snapshot_position_ = 0;
   std::atomic<bool> cancelled_ = false;
@@ -300,6 +300,7 @@ TEST(RocksCrash, EachStateOfTheFilesHoldsExactlyTheCommandsUpToItsPosition) {
   std::printf("%d images, %d rewrites, %d snapshots, %d installs, %d writes to a full disk\n",
               tally.images, tally.rewrites, tally.snapshots, tally.installs, tally.failed_writes);
   EXPECT_GT(std::min({tally.rewrites, tally.snapshots, tally.installs, tally.failed_writes}), 0);
+  EXPECT_GT(SliceFlushingEngine::unfinished_deletions, 0);
 }
 
 // The random delays above can miss this short race (ADR 29). So this test tries each moment at the

@@ -77,7 +77,8 @@ class Child {
       : folder_(std::move(folder)),
         commands_(commands_of(seed)),
         random_(seed),
-        store_(std::make_unique<RocksEngine>(folder_ + "/map", kTinyBuffers)) {}
+        store_(std::make_unique<SliceFlushingEngine>(folder_ + "/map", kTinyBuffers), nullptr,
+               kCommandVersion, kTinySlices) {}
 
   bool run() {
     const auto position = store_.open();
@@ -208,7 +209,7 @@ std::uint64_t hash_from_nothing(const std::vector<std::string>& commands) {
 // Executes the commands that the store has lost, and compares the result with a store that executed
 // all of them. Returns true if the store had kept any commands.
 bool meet(const std::string& home, std::uint64_t seed) {
-  Store store{std::make_unique<RocksEngine>(home + "/map", kTinyBuffers)};
+  Store store{std::make_unique<SliceFlushingEngine>(home + "/map", kTinyBuffers)};
   const auto position = store.open();
   EXPECT_TRUE(position.has_value()) << (position.has_value() ? "" : position.error().message);
   if (!position) {
@@ -243,6 +244,7 @@ TEST(RocksCrash, NoCommandIsLostWhenTheProcessIsKilled) {
   }
   fs::remove_all(folder);
   EXPECT_GT(kept, rounds / 4) << "hardly anything was flushed before the kill";
+  EXPECT_GT(SliceFlushingEngine::unfinished_deletions, 0);
 }
 
 }  // namespace

@@ -193,23 +193,6 @@ rocksdb::Status verify_tables(const std::string& folder, const std::string& know
   return error ? rocksdb::Status::IOError(folder, error.message()) : status;
 }
 
-// The buffer of a larger batch, such as that of a huge deletion, is freed after its write.
-constexpr std::size_t kMaxReusedBatchBytes = std::size_t{16} << 20U;
-
-// Empties `buffer`. Allocates a large buffer at once, because growing it needs twice the memory.
-void clear_and_reserve(rocksdb::WriteBatch& buffer, const EngineBatch& batch) {
-  constexpr std::size_t kMaxHeaderBytes = 16;  // of the batch, and of each operation
-  std::size_t bytes = kMaxHeaderBytes;
-  for (const EngineBatch::Operation& each : batch.operations()) {
-    bytes += kMaxHeaderBytes + each.key.size() + each.value.size();
-  }
-  if (bytes > kMaxReusedBatchBytes) {
-    buffer = rocksdb::WriteBatch{bytes};
-  } else {
-    buffer.Clear();
-  }
-}
-
 }  // namespace
 
 Database::Database(std::string folder, bool verified, const RocksOptions& tuning)
@@ -290,7 +273,7 @@ Database::~Database() {
 }
 
 Result<void> Database::write(const EngineBatch& batch) {
-  clear_and_reserve(batch_, batch);
+  batch_.Clear();
   bool removes = false;
   for (const EngineBatch::Operation& each : batch.operations()) {
     rocksdb::ColumnFamilyHandle* family = family_of(each.key);
@@ -312,9 +295,6 @@ Result<void> Database::write(const EngineBatch& batch) {
   }
   if (const rocksdb::Status status = database_->Write(without_log(), &batch_); !status.ok()) {
     return failed("cannot write to", status);
-  }
-  if (batch_.GetDataSize() > kMaxReusedBatchBytes) {
-    batch_ = rocksdb::WriteBatch{};
   }
   if (removes) {
     renew_oldest_snapshot();

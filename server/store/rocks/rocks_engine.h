@@ -29,7 +29,7 @@
 
 namespace quorate::kv {
 
-class RocksEngine final : public StorageEngine {
+class RocksEngine : public StorageEngine {
  public:
   // Does not access the folder before open(). The destructor does not flush, because the Raft log
   // contains the lost writes. If the disk is full, writes wait until there is space, and fail when

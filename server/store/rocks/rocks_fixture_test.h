@@ -9,11 +9,33 @@
 
 #include "base/random.h"
 #include "server/store/rocks/rocks_engine.h"
+#include "server/store/store_fixture_test.h"
 
 namespace quorate::kv {
 
 inline const RocksOptions kTinyBuffers{.write_buffer_bytes = std::size_t{64} << 10U,
                                        .block_cache_bytes = std::size_t{1} << 20U};
+
+// Flushes after every second slice of a deletion, as a full write buffer does in a huge one.
+class SliceFlushingEngine final : public RocksEngine {
+ public:
+  using RocksEngine::RocksEngine;
+
+  static inline int unfinished_deletions = 0;  // that open() has found
+
+  Result<void> open() override {
+    QUORATE_RETURN_IF_ERROR(RocksEngine::open());
+    unfinished_deletions += get(kSlicesKey).value().has_value() ? 1 : 0;
+    return {};
+  }
+  Result<void> write(const EngineBatch& batch) override {
+    QUORATE_RETURN_IF_ERROR(RocksEngine::write(batch));
+    return is_slice(batch) && slices_++ % 2 == 0 ? flush() : Result<void>{};
+  }
+
+ private:
+  int slices_ = 0;
+};
 
 // A temporary folder. The destructor deletes it.
 class TestFolder {
