@@ -38,6 +38,11 @@ Fault fault_of(kv::StoreRefusal refusal) {  // lint: dispatch table
     case StoreRefusal::kNoSpace:
     case StoreRefusal::kNoSpaceAlarm:
       return {Code::kResourceExhausted, "etcdserver: mvcc: database space exceeded"};
+    case StoreRefusal::kIndexFull:
+      return {
+          Code::kResourceExhausted,
+          "etcdserver: mvcc: database space exceeded: the index of keys and revisions fills the "
+          "memory of the members; compact the history, or give them more memory"};
     case StoreRefusal::kCorrupt:
       return {Code::kDataLoss, "etcdserver: corrupt cluster"};
     case StoreRefusal::kLeaseNotFound:

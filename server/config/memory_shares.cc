@@ -77,9 +77,11 @@ MemoryShares divide_memory(std::uint64_t budget) {
                       .events = share_of(budget, 32, 128),
                       .recent_values = share_of(budget, 32, 128),
                       .other = share_of(budget, 8, 1024)};
-  shares.index = budget - shares.clients - shares.writes - shares.write_buffers -
-                 shares.block_cache - shares.log_cache - shares.events - shares.recent_values -
-                 shares.other;
+  const std::uint64_t rest = budget - shares.clients - shares.writes - shares.write_buffers -
+                             shares.block_cache - shares.log_cache - shares.events -
+                             shares.recent_values - shares.other;
+  // A full index stops all puts, whereas the other shares are never full at the same time.
+  shares.index = std::max(rest, budget / 2);
   return shares;
 }
 

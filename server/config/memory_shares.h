@@ -15,7 +15,7 @@ struct ServeOptions;
 // `quorate serve` raises a smaller budget to this one.
 inline constexpr std::uint64_t kMinMemoryBudget = std::uint64_t{128} << 20U;
 
-// All sizes are in bytes. Their sum is the budget, unless the budget is tiny.
+// All sizes are in bytes.
 struct MemoryShares {
   std::size_t clients = 0;        // running requests and unsent responses
   std::size_t writes = 0;         // accepted writes that are not yet applied
@@ -25,7 +25,7 @@ struct MemoryShares {
   std::size_t events = 0;         // that wait for their delivery to watches
   std::size_t recent_values = 0;  // for watches that want previous values
   std::size_t other = 0;          // the program, the watches, brief copies, and freed memory
-  std::size_t index = 0;          // the rest; the member warns before its index needs more
+  std::size_t index = 0;          // the rest, but at least half of the budget
 };
 
 MemoryShares divide_memory(std::uint64_t budget);

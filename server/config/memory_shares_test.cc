@@ -28,8 +28,8 @@ ServeOptions options_with_budget(const std::vector<std::string>& flags) {
 
 TEST(MemoryShares, AreThoseOfTheGuide) {
   using testing::ElementsAre;
-  EXPECT_THAT(shares_in_mebibytes(512), ElementsAre(128, 32, 48, 8, 16, 16, 16, 64, 184));
-  EXPECT_THAT(shares_in_mebibytes(2048), ElementsAre(512, 64, 96, 32, 32, 64, 64, 256, 928));
+  EXPECT_THAT(shares_in_mebibytes(512), ElementsAre(128, 32, 48, 8, 16, 16, 16, 64, 256));
+  EXPECT_THAT(shares_in_mebibytes(2048), ElementsAre(512, 64, 96, 32, 32, 64, 64, 256, 1024));
   EXPECT_THAT(shares_in_mebibytes(8192), ElementsAre(2048, 64, 96, 32, 32, 128, 128, 1024, 4640));
 }
 
@@ -40,7 +40,7 @@ TEST(MemoryShares, OnlyTheIndexGrowsWithoutAnEnd) {
 
 TEST(MemoryShares, TheLargestValueIsASmallResponseWithEveryBudget) {
   const ServeOptions options = options_with_budget({"--memory-budget=128MiB"});
-  EXPECT_GT(options.long_reads.small_response, 2 * options.max_request_bytes);
+  EXPECT_GT(options.responses.small_bytes, 2 * options.max_request_bytes);
 }
 
 TEST(MemoryShares, ALargeBudgetLowersNoLimit) {
@@ -49,7 +49,7 @@ TEST(MemoryShares, ALargeBudgetLowersNoLimit) {
   EXPECT_EQ(options.max_answer_bytes, defaults.max_answer_bytes);
   EXPECT_EQ(options.max_pending_bytes, defaults.max_pending_bytes);
   EXPECT_EQ(options.write_buffer_bytes, defaults.write_buffer_bytes);
-  EXPECT_EQ(options.long_reads.memory, defaults.long_reads.memory);
+  EXPECT_EQ(options.responses.large_memory, defaults.responses.large_memory);
   EXPECT_EQ(options.watches.chunk_bytes, defaults.watches.chunk_bytes);
   EXPECT_EQ(options.watches.max_watches, defaults.watches.max_watches);
 }

@@ -26,6 +26,7 @@ void layout(auto& io, Is<LimitResponse> auto& v) {
   io("is_known", v.is_known);
   io("bytes", v.limit.bytes);
   io("follows_disk", v.limit.follows_disk);
+  io("index_growth", v.limit.index_growth);
 }
 
 struct LimitRequest {
@@ -40,6 +41,13 @@ void layout(auto& /*io*/, Is<LimitRequest> auto& /*v*/) {}
 std::uint64_t permitted(std::uint64_t bytes) {
   return bytes == 0 ? std::numeric_limits<std::uint64_t>::max() : bytes;
 }
+
+std::uint64_t store_size_of(const SpaceLimit& limit) { return permitted(limit.bytes); }
+std::uint64_t index_growth_of(const SpaceLimit& limit) { return limit.index_growth; }
+
+// The lowest and the highest limits that a silent voter can have.
+constexpr SpaceLimit kNoRoom{.bytes = 1, .index_growth = 0};
+constexpr SpaceLimit kNoLimit{};
 
 }  // namespace
 
@@ -67,7 +75,9 @@ SpaceMonitor::StoredSpace SpaceMonitor::read_space(const kv::Store& store) {
           settings.is_active(kv::AlarmKind::kNoSpace),
           std::move(alarms),
           store.keys().is_clean(),
-          store.index_memory()};
+          store.index_memory(),
+          store.keys().index_growth(),
+          settings.index_quota()};
 }
 
 void SpaceMonitor::check(const DiskSpace& disk, const Status& raft_status) {
@@ -97,11 +107,13 @@ void SpaceMonitor::check(const DiskSpace& disk, const Status& raft_status) {
             is_rewrite_due_ = schedule_.begin_if_due(loop_.now(), stored->sizes, disk);
           }
           update_own_limit(disk, stored->sizes.used);
-          check_memory(stored->index_memory);
+          update_own_index_limit(*stored);
           reclaim(disk, *stored);
           if (backend_.leader() == backend_.self() && !configuration_.voters.empty() &&
               pending_proposals_ == 0) {
+            reports_[backend_.self()] = {loop_.now(), *own_limit_};
             enforce_majority_limit(*stored);
+            enforce_majority_index_limit(*stored);
           }
         };
       });
@@ -121,7 +133,8 @@ void SpaceMonitor::update_own_limit(const DiskSpace& disk, std::uint64_t used) {
     const std::uint64_t without_copy = disk_limit({disk.free + used, disk.reserve}, used);
     limit = std::clamp(own_limit_->bytes, limit, without_copy);
   }
-  own_limit_ = {settings_.fixed_quota.value_or(limit), !settings_.fixed_quota};
+  own_limit_ = {settings_.fixed_quota.value_or(limit), !settings_.fixed_quota,
+                own_limit_.value_or(kNoLimit).index_growth};
   // The warning ends at a lower size than it begins, so that it is not repeated every second.
   const bool is_low =
       is_nearly_full(limit, is_low_ ? used + used / 8 : used) || !has_room_again(limit, used);
@@ -131,8 +144,11 @@ void SpaceMonitor::update_own_limit(const DiskSpace& disk, std::uint64_t used) {
   }
 }
 
-// The warning begins at 80% of the share, and ends at 70%, so that it is not repeated every second.
-void SpaceMonitor::check_memory(std::uint64_t index_bytes) {
+void SpaceMonitor::update_own_index_limit(const StoredSpace& stored) {
+  const std::uint64_t index_bytes = stored.index_memory;
+  own_limit_->index_growth =
+      index_limit(settings_.index_share, index_bytes, stored.index_growth, stored.is_index_full());
+  // The warning begins at 80% and ends at 70%, so that it is not repeated every second.
   const bool is_low = index_bytes > settings_.index_share / 10 * (is_memory_low_ ? 7 : 8);
   if (std::exchange(is_memory_low_, is_low) != is_low) {
     backend_.stats().set_memory_low(is_low);
@@ -214,8 +230,9 @@ void SpaceMonitor::request_limits(const Status& raft_status) {
 
 // Returns the highest limit that a majority of the voters has, and the voter that decides it.
 // `assumed` stands for each unknown limit. A joint configuration needs both majorities.
-SpaceMonitor::VoterLimit SpaceMonitor::majority_limit(const SpaceLimit& assumed) const {
-  const auto size_of = [](const VoterLimit& each) { return permitted(each.limit.bytes); };
+SpaceMonitor::VoterLimit SpaceMonitor::majority_limit(const SpaceLimit& assumed,
+                                                      SizeOfLimit size) const {
+  const auto size_of = [size](const VoterLimit& each) { return size(each.limit); };
   const auto limit_of = [&](const std::vector<NodeId>& voters) {
     std::vector<VoterLimit> limits;
     for (const NodeId voter : voters) {
@@ -235,11 +252,8 @@ SpaceMonitor::VoterLimit SpaceMonitor::majority_limit(const SpaceLimit& assumed)
 // The limits of silent voters are unknown, so the majority's limit lies between two bounds. The
 // leader acts only if its decision is right for both. So a voter's restart changes nothing.
 void SpaceMonitor::enforce_majority_limit(const StoredSpace& stored) {
-  constexpr SpaceLimit kNoRoom{.bytes = 1};
-  constexpr SpaceLimit kNoLimit{.bytes = 0};
-  reports_[backend_.self()] = {loop_.now(), *own_limit_};
-  const SpaceLimit at_least = majority_limit(kNoRoom).limit;
-  const auto [deciding_voter, at_most] = majority_limit(kNoLimit);
+  const SpaceLimit at_least = majority_limit(kNoRoom, store_size_of).limit;
+  const auto [deciding_voter, at_most] = majority_limit(kNoLimit, store_size_of);
   const std::uint64_t used = stored.sizes.used;
   const auto replaces_quota = [&](const SpaceLimit& limit) {
     return !limit.follows_disk || is_quota_outdated(stored.quota, limit.bytes, used);
@@ -252,10 +266,23 @@ void SpaceMonitor::enforce_majority_limit(const StoredSpace& stored) {
   // As in etcd, the operator ends the alarm of a fixed quota.
   if (at_most.follows_disk && used > at_most.bytes && !stored.has_alarm) {
     propose(kv::AlarmRequest{true, {deciding_voter.value(), kv::AlarmKind::kNoSpace}});
-  } else if (at_least.follows_disk && has_room_again(at_least.bytes, used)) {
+  } else if (at_least.follows_disk && has_room_again(at_least.bytes, used) &&
+             !stored.is_index_full()) {
     for (const kv::Alarm& alarm : stored.automatic_alarms) {
       propose(kv::AlarmRequest{false, alarm});
     }
+  }
+}
+
+// The growth of the index never falls. So the quota rises whenever a compaction has freed memory.
+void SpaceMonitor::enforce_majority_index_limit(const StoredSpace& stored) {
+  const std::uint64_t at_least = majority_limit(kNoRoom, index_growth_of).limit.index_growth;
+  const auto [deciding_voter, at_most] = majority_limit(kNoLimit, index_growth_of);
+  const std::uint64_t limit = std::clamp(stored.index_quota, at_least, at_most.index_growth);
+  if (is_index_quota_outdated(stored.index_quota, limit, stored.index_growth)) {
+    propose(kv::IndexQuotaRequest{limit});
+  } else if (stored.is_index_full() && !stored.has_alarm) {
+    propose(kv::AlarmRequest{true, {deciding_voter.value(), kv::AlarmKind::kNoSpace}});
   }
 }
 

@@ -1,16 +1,15 @@
-// SpaceMonitor: lets the quota follow the disks, and returns the space of compacted revisions.
+// SpaceMonitor: lets the quotas follow the disks and the memory of the members, and returns the
+// space of compacted revisions.
 //
-//     each member:  free space -> its limit      (or --quota-backend-bytes)
-//     the leader:   the highest limit that a majority of the voters has
-//                   -> commands that set the quota, and raise or end NOSPACE
-//     each store:   refuses the puts that would exceed the quota
+//     each member:  free space -> its limit for the store    (or --quota-backend-bytes)
+//                   free memory -> its limit for the index
+//     the leader:   the highest limits that a majority of the voters has
+//                   -> commands that set the two quotas, and raise or end NOSPACE
+//     each store:   refuses the puts that would exceed a quota
 //
-// The store never looks at a disk, so all members refuse the same puts. It checks each put, so a
-// fast client cannot exceed the quota between two measurements. A member with a lower limit does
-// not stop the others. It continues until its disk is really full, and then waits for room.
-//
-// The monitor also warns before the index outgrows its share of the memory budget. It refuses no
-// write for this reason, because the members may have different budgets.
+// The store never looks at a disk or at its memory, so all members refuse the same puts. It checks
+// each put, so a fast client cannot exceed a quota between two measurements. A member with lower
+// limits does not stop the others. It continues until its disk is full, or until Linux kills it.
 #pragma once
 
 #include <cstdint>
@@ -26,10 +25,11 @@
 
 namespace quorate::server {
 
-// The logical size up to which a member lets the store grow.
+// How far a member lets the store grow.
 struct SpaceLimit {
-  std::uint64_t bytes = 0;  // 0: no limit
+  std::uint64_t bytes = 0;  // the logical size; 0: no limit
   bool follows_disk = false;
+  std::uint64_t index_growth = UINT64_MAX;  // see Keyspace::index_growth()
 };
 
 class SpaceMonitor {
@@ -60,6 +60,10 @@ class SpaceMonitor {
     std::vector<kv::Alarm> automatic_alarms;  // the NOSPACE alarms that servers have raised
     bool is_clean = false;                    // all compacted changes are removed
     std::uint64_t index_memory = 0;
+    std::uint64_t index_growth = 0;
+    std::uint64_t index_quota = UINT64_MAX;
+
+    [[nodiscard]] bool is_index_full() const { return index_growth >= index_quota; }
   };
   struct ReportedLimit {
     Instant time;
@@ -73,13 +77,15 @@ class SpaceMonitor {
 
   static StoredSpace read_space(const kv::Store& store);
   void update_own_limit(const DiskSpace& disk, std::uint64_t used);
-  void check_memory(std::uint64_t index_bytes);
+  void update_own_index_limit(const StoredSpace& stored);
   void reclaim(const DiskSpace& disk, const StoredSpace& stored);
   void replace_snapshot();
   // ---- Only on the leader
   void request_limits(const Status& raft_status);
-  [[nodiscard]] VoterLimit majority_limit(const SpaceLimit& assumed) const;
+  using SizeOfLimit = std::uint64_t (*)(const SpaceLimit&);
+  [[nodiscard]] VoterLimit majority_limit(const SpaceLimit& assumed, SizeOfLimit size) const;
   void enforce_majority_limit(const StoredSpace& stored);
+  void enforce_majority_index_limit(const StoredSpace& stored);
   void propose(const kv::Request& request);
 
   env::Executor& loop_;

@@ -42,6 +42,18 @@ bool is_quota_outdated(std::uint64_t quota, std::uint64_t limit, std::uint64_t u
   return quota == 0 || more_room - less_room > less_room / 4 + kMebibyte;
 }
 
+std::uint64_t index_limit(std::uint64_t share, std::uint64_t memory, std::uint64_t growth,
+                          bool is_full) {
+  const std::uint64_t room = excess(share, memory);
+  return is_full && room < share / 10 ? growth : growth + std::min(room, UINT64_MAX - growth);
+}
+
+bool is_index_quota_outdated(std::uint64_t quota, std::uint64_t limit, std::uint64_t growth) {
+  const std::uint64_t less_room = excess(std::min(quota, limit), growth);
+  const std::uint64_t more_room = excess(std::max(quota, limit), growth);
+  return more_room - less_room > less_room / 4;
+}
+
 void ReclaimSchedule::measure_writes(Instant now, const StoreSizes& sizes) {
   if (now >= measured_at_ + kBusyInterval) {
     const std::uint64_t written = sizes.used + sizes.freed;

@@ -1,4 +1,4 @@
-// The arithmetic of disk space: how large the store may become, when the quota changes, and when a
+// The arithmetic of the quotas: how large the store may become, when a quota changes, and when a
 // member rewrites its files (docs/server/disk-space.md). SpaceMonitor acts on the results.
 #pragma once
 
@@ -28,6 +28,13 @@ bool has_room_again(std::uint64_t limit, std::uint64_t used);
 // Returns whether `limit` differs enough from `quota` to replace it. Each change is a write to the
 // log, so the tolerance is large while there is much room.
 bool is_quota_outdated(std::uint64_t quota, std::uint64_t limit, std::uint64_t used);
+
+// Returns the value of Keyspace::index_growth() at which an index of `memory` bytes fills its
+// `share`. A full index first needs a tenth of the share free, so that the alarm does not flap.
+std::uint64_t index_limit(std::uint64_t share, std::uint64_t memory, std::uint64_t growth,
+                          bool is_full);
+// Returns whether `limit` differs enough from the quota of the index to replace it.
+bool is_index_quota_outdated(std::uint64_t quota, std::uint64_t limit, std::uint64_t growth);
 
 // The sizes of a member's store, in bytes.
 struct StoreSizes {

@@ -33,7 +33,7 @@ class SpaceTest : public ServiceTest {
         kSpaceLimitRequest, [this](NodeId member, const auto&, const auto& done) {
           const std::uint64_t limit = limits.at(member.value());
           Outcome outcome = done_at({});
-          wire::append(outcome.result, true, limit, true);
+          wire::append(outcome.result, true, limit, true, index_limits.at(member.value()));
           done(limit > 0 ? outcome : quorate::refused(Refusal::kTimedOut, ""));
         });
   }
@@ -54,6 +54,7 @@ class SpaceTest : public ServiceTest {
   }
 
   std::map<std::uint64_t, std::uint64_t> limits{{8, 1}, {9, 1}};
+  std::map<std::uint64_t, std::uint64_t> index_limits{{8, UINT64_MAX}, {9, UINT64_MAX}};
   ImmediateEnv at_once;
   env::Worker worker{at_once};
   Defragmenter defragmenter{at_once, backend};
@@ -76,7 +77,7 @@ TEST_F(SpaceTest, AWriterCannotExceedTheLimitBetweenTwoChecks) {
   EXPECT_FALSE(put("b", 3 * kMegabyte));
 }
 
-TEST_F(SpaceTest, AMemberWarnsOnceBeforeItsIndexOutgrowsItsShareAndRefusesNothing) {
+TEST_F(SpaceTest, AMemberWarnsOnceBeforeItsIndexOutgrowsItsShare) {
   put(std::string(kMegabyte / 4 * 3, 'a'), 1);
   check(1000 * kMegabyte);
   EXPECT_TRUE(memory_warnings.empty());
@@ -84,14 +85,60 @@ TEST_F(SpaceTest, AMemberWarnsOnceBeforeItsIndexOutgrowsItsShareAndRefusesNothin
   check(1000 * kMegabyte);
   EXPECT_EQ(memory_warnings, std::vector{true});
   EXPECT_TRUE(backend.stats().values().memory_is_low);
-  EXPECT_TRUE(put(std::string(kMegabyte, 'c'), 1));
+}
+
+TEST_F(SpaceTest, AFullIndexStopsPutsBetweenTwoChecksUntilACompaction) {
+  for (int checks = 0; checks < 2;
+       ++checks) {  // the second one corrects the estimate of the growth
+    check(1000 * kMegabyte);
+    while (put("a", 1)) {
+      ASSERT_LT(backend.store().index_memory(), kMegabyte / 10 * 11);
+    }
+  }
+  EXPECT_GT(backend.store().index_memory(), kMegabyte / 10 * 9);
+  check(1000 * kMegabyte, 10);
+  EXPECT_TRUE(has_alarm());
+  EXPECT_FALSE(put("a", 1));
+  EXPECT_TRUE(put("compact_rev_key", 5)) << "Kubernetes must be able to compact";
+  compact();
+  ASSERT_FALSE(backend.store().clean(SIZE_MAX / 8).value());
+  check(1000 * kMegabyte, 3);
+  EXPECT_FALSE(has_alarm());
+  EXPECT_TRUE(put("a", 1));
+}
+
+TEST_F(SpaceTest, LargeValuesAndACompactedHistoryNeverFillTheIndex) {
+  for (int round = 0; round < 10; ++round) {
+    check(1000 * kMegabyte);
+    ASSERT_TRUE(put("large", 5 * kMegabyte));
+    for (int i = 0; i < 5000; ++i) {
+      ASSERT_TRUE(put("a", 1));
+    }
+    compact();
+    ASSERT_FALSE(backend.store().clean(SIZE_MAX / 8).value());
+  }
+}
+
+TEST_F(SpaceTest, TheQuotaOfTheIndexFollowsTheMajority) {
+  add_other_members(backend.configuration().voters);
+  limits = {{8, 1000 * kMegabyte}, {9, 1000 * kMegabyte}};
+  put(std::string(2 * kMegabyte, 'a'), 1);
+  check(1000 * kMegabyte, 3);
+  EXPECT_TRUE(put("b", 1)) << "only this member is too small";
+  limits[9] = 0;
+  check(1000 * kMegabyte, 20);
+  EXPECT_TRUE(put("b", 1)) << "the silent voter may have room";
+  index_limits[8] = 0;
+  check(1000 * kMegabyte, 3);
+  EXPECT_TRUE(has_alarm());
+  EXPECT_FALSE(put("b", 1));
 }
 
 TEST_F(SpaceTest, SmallChangesOfTheFreeSpaceWriteNothing) {
   check(1000 * kMegabyte);
   check(900 * kMegabyte);
   check(1100 * kMegabyte);
-  EXPECT_EQ(backend.proposals(), 1);
+  EXPECT_EQ(backend.proposals(), 2) << "one for each quota";
 }
 
 TEST_F(SpaceTest, TheAlarmEndsOnlyWellBelowTheLimit) {

@@ -52,7 +52,7 @@ void add_member(PrometheusWriter& text, const ServiceContext& context, const Sta
   text.gauge("quorate_memory_budget_bytes", "The memory budget of this member.",
              context.settings.memory_budget);
   text.gauge("quorate_index_memory_limit_bytes",
-             "The share of the memory budget that is left for the index.",
+             "The index's share of the memory budget, at which puts stop.",
              context.settings.index_share);
 }
 

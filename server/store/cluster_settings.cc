@@ -30,6 +30,7 @@ Result<void> ClusterSettings::load(const EngineReader& engine) {
   facts_.clear();
   version_ = {};
   quota_ = 0;
+  index_quota_ = UINT64_MAX;
   const auto stored = engine.get(kSettingsKey);
   QUORATE_RETURN_IF_ERROR(stored);
   if (stored.value()) {
@@ -38,6 +39,7 @@ Result<void> ClusterSettings::load(const EngineReader& engine) {
     in("minor", version_.minor);
     in("commands", version_.commands);
     in("quota", quota_);
+    in("index_quota", index_quota_);
     in.expect_end();
     if (in.failed()) {
       return corrupt(in.error().message);
@@ -104,6 +106,11 @@ void ClusterSettings::set_quota(const QuotaRequest& request) {
   store();
 }
 
+void ClusterSettings::set_index_quota(const IndexQuotaRequest& request) {
+  index_quota_ = request.growth;
+  store();
+}
+
 void ClusterSettings::set_fact(const FactRequest& request) {
   ++fact_changes_;
   if (request.value.empty()) {
@@ -127,7 +134,7 @@ std::string_view ClusterSettings::fact(std::string_view name) const {
 
 void ClusterSettings::store() {
   std::string value;
-  wire::append(value, version_.major, version_.minor, version_.commands, quota_);
+  wire::append(value, version_.major, version_.minor, version_.commands, quota_, index_quota_);
   pending_.put(std::string{kSettingsKey}, value);
 }
 

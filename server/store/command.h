@@ -188,6 +188,10 @@ struct ClusterVersionRequest {
 struct QuotaRequest {
   std::uint64_t bytes = 0;
 };
+// The value of Keyspace::index_growth() from which on the store refuses puts and new leases.
+struct IndexQuotaRequest {
+  std::uint64_t growth = UINT64_MAX;
+};
 // A small value that the servers share, such as the name and URLs of a member. An empty value
 // deletes the fact.
 struct FactRequest {
@@ -201,7 +205,8 @@ using Request =
                  AuthDisableRequest, AuthenticateRequest, UserAddRequest, UserDeleteRequest,
                  UserChangePasswordRequest, UserGrantRoleRequest, UserRevokeRoleRequest,
                  RoleAddRequest, RoleDeleteRequest, RoleGrantPermissionRequest,
-                 RoleRevokePermissionRequest, ClusterVersionRequest, QuotaRequest, FactRequest>;
+                 RoleRevokePermissionRequest, ClusterVersionRequest, QuotaRequest, FactRequest,
+                 IndexQuotaRequest>;
 
 struct StoreCommand {
   Caller caller;

@@ -54,6 +54,8 @@ Result<PutResponse> OperationExecutor::put(const PutRequest& request) {
                       .lease = request.ignore_lease ? known->lease() : request.lease,
                       .key = request.key,
                       .value = request.ignore_value ? old.value.text() : request.value};
+  // A new key also pays for its deletion, which the store cannot refuse.
+  keys_.index_growth() += kRevisionMemory + (exists ? 0 : kKeyMemory + request.key.size());
   const Revision revision = next();
   Bytes record = encode_change(change);
   add_event(change, revision, record);
@@ -263,6 +265,7 @@ class CommandExecutor {
     if (refusal != StoreRefusal::kNone) {
       return refused(refusal);
     }
+    state_.keys.index_growth() += kLeaseMemory;
     add_notice({LeaseNotice::NoticeKind::kGranted, request.id, request.ttl});
     return answered(Result<LeaseGrantResponse>{LeaseGrantResponse{request.id, request.ttl}});
   }
@@ -297,6 +300,10 @@ class CommandExecutor {
   }
   Result<StoreOutcome> operator()(const QuotaRequest& request) {
     state_.settings.set_quota(request);
+    return succeeded();
+  }
+  Result<StoreOutcome> operator()(const IndexQuotaRequest& request) {
+    state_.settings.set_index_quota(request);
     return succeeded();
   }
   Result<StoreOutcome> operator()(const FactRequest& request) {
@@ -341,6 +348,10 @@ class CommandExecutor {
 StoreRefusal check_admission(const StoreState& state, const StoreCommand& command) {
   const std::uint64_t cost = cost_of(state.keys.index(), command.request);
   StoreRefusal refusal = check_alarms(state.settings, command.request, cost);
+  if (refusal != StoreRefusal::kCorrupt && cost > 0 &&
+      state.keys.index_growth() >= state.settings.index_quota()) {
+    refusal = StoreRefusal::kIndexFull;
+  }
   if (refusal == StoreRefusal::kNone && state.auth.enabled()) {
     refusal = check_permission(state.auth, state.leases, command.caller, command.request);
   }

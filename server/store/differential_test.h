@@ -232,6 +232,7 @@ class DifferentialTest final : public ApplyListener {
     }
     EXPECT_EQ(replay.hash(), store_->hash());
     EXPECT_EQ(replay.keys().bytes(), store_->keys().bytes());
+    EXPECT_EQ(replay.keys().index_growth(), store_->keys().index_growth());
     EXPECT_EQ(replay.keys().live_keys(), store_->keys().live_keys());
     slow_read_ = {};  // an open reader would stop the cleaner
     EXPECT_EQ(changes_after_cleaning(replay), changes_after_cleaning(*store_));

@@ -45,6 +45,13 @@ void IndexedKey::add(const ChangeInfo& info) {
   if (older_ == nullptr) {
     older_ = std::make_unique<std::vector<ChangeInfo>>();
   }
+  // Keys that change at the same rate would all double their vectors within a few writes, and with
+  // them the whole index. So the steps are small, and differ between the keys.
+  if (older_->size() == older_->capacity()) {
+    const std::size_t step = older_->size() / 8 + 1;
+    older_->reserve(older_->size() + step +
+                    (static_cast<std::size_t>(info.main) + info.sub) % step);
+  }
   older_->push_back(newest_);
   newest_ = info;
 }

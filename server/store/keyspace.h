@@ -26,6 +26,12 @@
 
 namespace quorate::kv {
 
+// Estimates of memory in the index. The quota of the index counts them, so a change needs a new
+// version of commands.
+inline constexpr std::uint64_t kKeyMemory = 100;      // without the bytes of the key
+inline constexpr std::uint64_t kRevisionMemory = 64;  // a further change of a key, or its deletion
+inline constexpr std::uint64_t kLeaseMemory = 256;
+
 // QuotaUsage: counts the logical bytes of the store, which the quota limits.
 //
 // It counts only the changes that readers can still see. So all members have the same count after a
@@ -110,6 +116,9 @@ class Keyspace {
   [[nodiscard]] std::uint64_t freed_bytes() const { return usage_.freed_bytes(); }
   // Returns an estimate of the memory for the keys and their history.
   [[nodiscard]] std::size_t memory() const { return index_->memory() + usage_.memory(); }
+  // Returns an estimate of the memory that all puts and lease grants so far have added. Unlike
+  // memory(), it never falls and is equal on all members, so that a quota can limit it.
+  [[nodiscard]] std::uint64_t index_growth() const { return index_growth_; }
   [[nodiscard]] const KeyIndex& index() const { return *index_; }
   // Returns a pin, with which another thread can read the revisions that are readable now.
   [[nodiscard]] std::shared_ptr<const IndexPin> pin() const { return pins_.back(); }
@@ -137,6 +146,7 @@ class Keyspace {
   // Requires: `revision` is newer than all others.
   IndexedKey& change(IndexedKey* known, Revision revision, const Change& change, Bytes record);
   void advance(std::int64_t revision) { revision_ = revision; }
+  std::uint64_t& index_growth() { return index_growth_; }
   KeyIndex& index() { return *index_; }
   Tally& tally() { return tally_; }
   // Raises cleanable() as far as the readers allow.
@@ -159,6 +169,7 @@ class Keyspace {
   std::deque<std::shared_ptr<const IndexPin>> pins_{std::make_shared<IndexPin>(IndexPin{index_})};
   QuotaUsage usage_;
   std::size_t live_keys_ = 0;
+  std::uint64_t index_growth_ = 0;
   Tally tally_;
   SummaryPages pages_;
   std::int64_t revision_ = kFirstRevision;

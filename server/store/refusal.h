@@ -25,6 +25,7 @@ enum class StoreRefusal : std::uint8_t {
   kCorrupt = 10,           // the CORRUPT alarm is active
   kNoSpaceAlarm = 11,      // the NOSPACE alarm is active
   kTooCostly = 12,         // a writing transaction exceeds kTxnWorkLimit
+  kIndexFull = 13,         // the index has reached its quota
 
   // Leases
   kLeaseNotFound = 20,

@@ -85,6 +85,7 @@ Result<void> Store::load() {
   const auto progress = StoreProgress::load(*engine_, keys_);
   QUORATE_RETURN_IF_ERROR(progress);
   pending_.set_digest(progress->digest);
+  keys_.index_growth() = progress->index_growth;
   digests_ = {};
   for (const auto& [key, field] :
        {std::pair{kPositionKey, &position_}, std::pair{kCopiedKey, &copied_at_},
@@ -249,7 +250,8 @@ Result<void> Store::remove_slices() {
 Result<void> Store::commit(std::string_view position) {
   position_ = position;
   pending_.put_local(std::string{kPositionKey}, position);
-  StoreProgress{keys_.revision(), keys_.live_keys(), pending_.digest()}.add_to(pending_.batch());
+  StoreProgress{keys_.revision(), keys_.live_keys(), pending_.digest(), keys_.index_growth()}
+      .add_to(pending_.batch());
   if (listener_ != nullptr) {
     listener_->begins({});
   }
@@ -329,6 +331,15 @@ Result<StoreView> Store::view() {
   }
   return StoreView{std::move(*view), keys_.revision(), keys_.compacted(),
                    keys_.limits().transfer_step_bytes};
+}
+
+std::uint64_t Store::index_memory() const {
+  const std::uint64_t leases = leases_.bytes() / kLeaseCost * kLeaseMemory;
+  // A deletion adds a revision to each key, and a full store must still have room for it.
+  const std::uint64_t deletions = keys_.live_keys() * kRevisionMemory;
+  // The storage engine needs 20 bytes for each block of 4 KiB, but a larger value is one block.
+  const std::uint64_t blocks = std::min<std::uint64_t>(keys_.bytes() / 200, keys_.memory());
+  return keys_.memory() + leases + deletions + blocks;
 }
 
 Result<void> Store::dispute() {

@@ -107,14 +107,8 @@ class Store final : public StateMachine {
 
   // Returns the logical bytes of keys and leases, which the quota limits.
   [[nodiscard]] std::uint64_t bytes() const { return keys_.bytes() + leases_.bytes(); }
-  // Returns an estimate of the memory that grows with the data: the index of keys and revisions,
-  // the leases, and the storage engine's index of its blocks. It is not replicated.
-  [[nodiscard]] std::uint64_t index_memory() const {
-    constexpr std::uint64_t kLeaseMemory = 256;
-    constexpr std::uint64_t kBytesPerIndexByte = 200;  // 20 bytes for each block of 4 KiB
-    return keys_.memory() + leases_.bytes() / kLeaseCost * kLeaseMemory +
-           keys_.bytes() / kBytesPerIndexByte;
-  }
+  // Returns an estimate of the memory that grows with the data. It is not replicated.
+  [[nodiscard]] std::uint64_t index_memory() const;
   // Returns the log position of the last batch.
   [[nodiscard]] const std::string& position() const { return position_; }
   // Returns the position of the last restore(), or an empty string after confirm(). Until

@@ -29,6 +29,7 @@ Result<StoreProgress> StoreProgress::read(const EngineReader& engine) {
     in("revision", stored.revision);
     in("live_keys", stored.live_keys);
     in("digest", stored.digest);
+    in("index_growth", stored.index_growth);
     in.expect_end();
     if (in.failed()) {
       return disagreement(in.error().message);
@@ -61,7 +62,7 @@ Result<StoreProgress> StoreProgress::load(const EngineReader& engine, const Keys
 
 void StoreProgress::add_to(EngineBatch& batch) const {
   std::string record;
-  wire::append(record, revision, live_keys, digest);
+  wire::append(record, revision, live_keys, digest, index_growth);
   batch.put(std::string{kProgressKey}, Bytes::copy_of(std::string_view{record}));
 }
 

@@ -13,7 +13,8 @@ namespace quorate::kv {
 struct StoreProgress {
   std::int64_t revision = kFirstRevision;
   std::uint64_t live_keys = 0;
-  std::uint64_t digest = 0;  // see BatchChanges::digest()
+  std::uint64_t digest = 0;        // see BatchChanges::digest()
+  std::uint64_t index_growth = 0;  // see Keyspace::index_growth()
 
   static Result<StoreProgress> read(const EngineReader& engine);
   // Returns the stored progress. Fails with kCorrupt if the loaded keys do not agree with it.

@@ -266,6 +266,42 @@ def test_several_deletions_of_large_values_under_a_live_watch_stay_within_the_bu
     assert member.memory() < 256 * MIB
 
 
+@pytest.mark.parametrize("flags, key_count", [([], None), (["--quota-backend-bytes=8000000000"], 1000)])
+def test_a_full_index_raises_nospace_while_the_member_can_still_recover(cluster, flags, key_count):
+    """The client rewrites `key_count` keys without a compaction, or creates new ones."""
+    member = cluster.start_single("--memory-budget=192MiB", *flags)
+    txn, numbers = METHODS["KV.Txn"], itertools.count()
+    with grpc.insecure_channel(f"{member.host}:{member.client_port}") as channel:
+        send = channel.unary_unary("/etcdserverpb.KV/Txn")
+
+        def request():
+            keys = [key(next(numbers) % (key_count or 1 << 30)) for _ in range(125)]
+            return txn.request(success=[{"request_put": {"key": each}} for each in keys]).SerializeToString()
+
+        requests = itertools.cycle([request() for _ in range(8)]) if key_count else iter(request, None)
+        with pytest.raises(grpc.RpcError) as refusal:
+            for each in requests:
+                send(each, timeout=TIMEOUT)
+    assert "fills the memory of the members; compact the history" in refusal.value.details()
+    until(lambda: "NOSPACE" in member.etcdctl("alarm", "list"), "the alarm is raised")
+    assert member.metric("quorate_index_memory_bytes") > 0.9 * member.metric("quorate_index_memory_limit_bytes")
+    peak = member.memory()
+
+    member.kill()
+    member.start()
+    assert member.call("kv/range", key=encoded("k"), range_end=encoded("l"), limit=10)["kvs"]
+    assert "fills the memory" in member.try_call("kv/put", key=encoded("k"))[1]["message"]
+    member.call("kv/deleterange", key=encoded("k"), range_end=encoded("l"))
+    revision = member.put("compact_rev_key", "1")["header"]["revision"]
+    member.call("kv/compaction", revision=revision, physical=True)
+    if flags:
+        until(lambda: "memory" not in member.try_call("kv/put", key=encoded("k"))[1]["message"], "the index has room")
+        member.etcdctl("alarm", "disarm")
+    until(lambda: member.try_call("kv/put", key=encoded("k"))[0] == 200, "the alarm has ended")
+    print(f"peak of the resident memory: {peak // MIB} MiB, and {member.memory() // MIB} MiB during the recovery")
+    assert max(peak, member.memory()) < 192 * MIB
+
+
 def test_members_with_different_budgets_apply_all_commands_alike(cluster):
     small, medium, large = cluster.define("abc")
     for member, budget in ((small, "128MiB"), (medium, "512MiB"), (large, "8GiB")):
@@ -273,7 +309,7 @@ def test_members_with_different_budgets_apply_all_commands_alike(cluster):
     cluster.start()
 
     # The keys exceed the index's share of the small member, and a list of them exceeds its largest response.
-    for number in range(50):
+    for number in range(70):
         large.put(f"{number:02}" + "k" * 1_000_000, "v")
     small.wait_for_log("memory is low for the index")
     assert small.metric("quorate_index_memory_bytes") > small.metric("quorate_index_memory_limit_bytes")
@@ -290,10 +326,10 @@ def test_members_with_different_budgets_apply_all_commands_alike(cluster):
     status, refusal = small.try_call("kv/deleterange", key=encoded("v"), range_end=encoded("w"), prev_kv=True)
     assert status == 429 and "they were executed" in refusal["message"]
     for member in cluster.members:
-        assert member.call("kv/range", key=encoded("0"), range_end=encoded("z"), count_only=True)["count"] == "41"
+        assert member.call("kv/range", key=encoded("0"), range_end=encoded("z"), count_only=True)["count"] == "61"
     cluster.wait_for_equal_hashes()
 
-    medium.call("kv/deleterange", key=encoded("1"), range_end=encoded("3"))
+    medium.call("kv/deleterange", key=encoded("1"), range_end=encoded("4"))
     medium.call("kv/compaction", revision=medium.put("last", "v")["header"]["revision"])
     small.wait_for_log("memory is no longer low")
     assert "memory is low" not in medium.log() + large.log()

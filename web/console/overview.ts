@@ -26,12 +26,12 @@ function describeProblem({ kind, member }: Problem): [string, string] {
     ],
     NOSPACE: [
       say(
-        "The alarm NOSPACE blocks all puts: the store has reached its quota.",
-        "NOSPACE 告警阻止了写入：存储已达到配额。",
+        "The alarm NOSPACE blocks all puts: the store has reached its quota, or its index fills the memory.",
+        "NOSPACE 告警阻止了写入：存储已达到配额，或其索引已占满内存。",
       ),
       say(
-        "Delete keys, compact the history, or enlarge the disks. The alarm then ends by itself. With --quota-backend-bytes, you must disarm it.",
-        "请删除一些键并压缩历史，或扩容磁盘，告警随后会自动解除。如果设置了 --quota-backend-bytes，则需要手动解除。",
+        "Delete keys, compact the history, or add disk space or memory. The alarm then ends by itself. With --quota-backend-bytes, you must disarm it.",
+        "请删除一些键并压缩历史，或扩容磁盘或内存，告警随后会自动解除。如果设置了 --quota-backend-bytes，则需要手动解除。",
       ),
     ],
     QUOTA_NEARLY_USED: [

@@ -121,6 +121,7 @@ class StoreMembers : public testing::Test {
       simenv::Machine& added = world.add(setup.machine);
       added.run([this, setup](env::Env& env) mutable {
         setup.checks_keys_at_start = checks_keys_at_start;
+        setup.index_share = index_shares.at(setup.id.value() - 1);
         return SimulatedServer::start(env, world, setup, shared);
       });
       added.start();
@@ -206,6 +207,7 @@ class StoreMembers : public testing::Test {
   std::size_t third() const { return (leader + 2) % 3; }
 
   bool checks_keys_at_start = false;
+  std::vector<std::uint64_t> index_shares = std::vector(3, UINT64_MAX);
   Shared shared;
   simenv::World world{1};
   std::size_t leader = 0;
@@ -224,6 +226,22 @@ TEST_F(StoreMembers, RequestsToTheLeaderDoNotWaitForMissingEntries) {
       });
   ASSERT_TRUE(until([&] { return answered.has_value(); }));
   EXPECT_TRUE(answered->ok()) << answered->message;
+}
+
+TEST_F(StoreMembers, PutsStopOnlyWhileTheIndexFillsTheMemoryOfAMajority) {
+  const auto restart_with_share = [this](std::size_t i, std::uint64_t share) {
+    index_shares[i] = share;
+    machine(i).kill();
+    machine(i).start();
+    world.run_for(std::chrono::seconds{15});
+  };
+  restart_with_share(follower, 5000);
+  EXPECT_TRUE(put(leader, 100).ok());
+  restart_with_share(third(), 20'000);
+  EXPECT_TRUE(put(leader, 100).ok());
+  EXPECT_EQ(put(leader, 200), server::status_of(kv::StoreRefusal::kIndexFull));
+  restart_with_share(follower, 5000);
+  EXPECT_EQ(put(follower, 1), server::status_of(kv::StoreRefusal::kIndexFull));
 }
 
 TEST_F(StoreMembers, ALeaderWithAFullDiskRefusesItsOwnWritesButAcceptsForwardedOnes) {

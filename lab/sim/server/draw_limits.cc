@@ -1,5 +1,6 @@
 #include "lab/sim/server/draw_limits.h"
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 
@@ -117,10 +118,11 @@ void draw_limits(Random& random, server::ServiceSettings& limits) {
 }
 
 void draw_flags(Random& random, server::ServeOptions& flags) {
-  // A budget from 4 KiB to 8 GiB. The small ones shrink the log's cache, and are too small for the
-  // index. The simulated clients expect that they can create their watches.
+  // A budget from 4 KiB to 8 GiB. The small ones shrink the log's cache. The simulated clients
+  // expect that they can put keys and create their watches.
   server::apply_memory_budget(std::uint64_t{1} << random.between(12, 33), flags);
   flags.watches.max_watches = server::WatchLimits{}.max_watches;
+  flags.index_share = std::max<std::uint64_t>(flags.index_share, 16U << 20U);
   flags.extensive_metrics = random.one_in(4);
   if (random.one_in(8)) {
     flags.audit_keys = {"k1"};

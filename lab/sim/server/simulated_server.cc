@@ -160,6 +160,7 @@ server::ServeOptions flags_of(const MemberSetup& setup) {
   flags.name = setup.machine;
   flags.data_dir = "/data";
   flags.quota_bytes = setup.quota_bytes;
+  flags.index_share = setup.index_share;
   // The library's shorter timing causes more elections, and the time limits of the checks use it.
   flags.heartbeat_interval = std::chrono::milliseconds{50};
   flags.election_timeout = std::chrono::milliseconds{250};

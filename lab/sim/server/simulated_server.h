@@ -123,6 +123,7 @@ struct MemberSetup {
   bool forces_new_cluster = false;
   bool draws_settings = false;  // each process of the member has other ones (draw_limits.h)
   std::optional<std::uint64_t> quota_bytes = 0;  // see ServeOptions
+  std::uint64_t index_share = UINT64_MAX;        // see ServeOptions
 };
 
 class SimulatedServer final : public simenv::Program,
