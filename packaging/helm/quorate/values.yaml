@@ -82,14 +82,15 @@ serviceMonitor:
   # The labels by which your Prometheus selects its ServiceMonitors.
   labels: {}
 
-# Further flags of `quorate serve`, such as --auto-compaction-retention=8.
+# Further flags of `quorate serve`. For example, --auto-compaction-retention=8h keeps eight hours of
+# history instead of one, and --auto-compaction-retention=0 keeps all of it.
 extraArgs: []
 # Further volumes of the pod, and their mounts, for example for the keys of --auth-token.
 extraVolumes: []
 extraVolumeMounts: []
 
 # The memory budget of a member is its memory limit, or else its request. 512Mi suffice for about
-# 800,000 keys and revisions, and for lists of 256 MiB. Without a limit, Linux can also use the
+# a million keys and revisions, and for lists of 128 MiB. Without a limit, Linux can also use the
 # node's free memory to cache the values.
 resources:
   requests:

@@ -74,6 +74,8 @@ spec:
             {{- if .Values.auth.secretName }}
             - --root-password-file=/auth/password
             {{- end }}
+            # An hour of history lets watches and the recorder resume after a restart.
+            - --auto-compaction-retention=1h
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
