@@ -22,23 +22,14 @@
 #include <vector>
 
 #include "quorate/time.h"
+#include "server/grpc/response_limits.h"
 #include "server/store/store_limits.h"
 
 namespace quorate::server {
 
-// For ranges and transactions that exceed the read budget (long_reads.h). The limits on memory
-// also apply to the large revisions of watches (response_memory.h).
+// For ranges and transactions that exceed the read budget (long_reads.h).
 struct LongReadLimits {
-  std::size_t small_response = std::size_t{4} << 20U;
-  // The memory of all larger responses. A single response may exceed it.
-  std::size_t memory = std::size_t{512} << 20U;
-  // The same, including the responses that no longer delay others. A further one is refused.
-  std::size_t max_memory = SIZE_MAX;
-  std::size_t waiting_reads = 32;  // further reads are refused
-  // A client that does not receive a tenth of its response in this time no longer delays others.
-  Duration time_to_send = std::chrono::seconds{30};
-  // The response to a write waits so long for a client that has not received its earlier responses.
-  Duration stall = std::chrono::minutes{1};
+  std::size_t waiting_reads = 32;  // that wait for a permit; further reads are refused
   // The values of one piece stay in the processor's cache until they are encoded.
   std::size_t piece_bytes = std::size_t{512} << 10U;
   std::size_t short_readers = 16;  // how many short reads can wait for the disk at the same time
@@ -49,10 +40,6 @@ struct RangeStreamLimits {
   // A part ends soon after it has reached one of these two limits.
   std::size_t part_keys = 1000;
   std::size_t part_bytes = std::size_t{1} << 20U;
-  // A stream with more unsent bytes pauses, which leaves room for other calls of its connection.
-  std::size_t unsent_bytes = std::size_t{2} << 20U;
-  // A stream ends if its client accepts no part for this time.
-  Duration stall = std::chrono::minutes{1};
   // A stream whose revision is compacted ends when it has reached this age.
   Duration age_if_compacted = std::chrono::minutes{10};
 };
@@ -60,8 +47,6 @@ struct RangeStreamLimits {
 // For Maintenance.Snapshot.
 struct BackupLimits {
   std::size_t message_bytes = std::size_t{32} << 10U;  // as in etcd
-  std::size_t unsent_bytes = std::size_t{1} << 20U;    // a stream with more pauses
-  Duration stall = std::chrono::minutes{1};            // a longer pause ends the stream
   std::size_t streams = 16;  // each needs a few megabytes, so further ones are refused
 };
 
@@ -82,8 +67,6 @@ struct WatchLimits {
   std::size_t max_pending_bytes = std::size_t{128} << 20U;
   // The most requests that wait for the store after a restart.
   std::size_t early_requests = 1'000'000;
-  // A client with more unsent bytes counts as slow.
-  std::size_t unsent_bytes = std::size_t{1} << 20U;
   // The size of a chunk of history (HistoryRequest).
   std::size_t chunk_bytes = std::size_t{1} << 20U;
   std::size_t chunk_changes = 10'000;
@@ -172,12 +155,10 @@ struct ServiceSettings {
   // ---- Limits. docs/server/limits.md describes what happens when a request exceeds one.
   std::size_t max_request_bytes = std::size_t{1536} << 10U;  // of one request
   std::size_t max_txn_ops = 128;
-  // An observer of an election ends if its client has no room for a larger pair. The client port
-  // would end it only after the pair was copied for thousands of observers.
-  std::size_t large_observed_bytes = std::size_t{16} << 10U;
   std::size_t usage_candidates = 8192;  // the most prefixes that Console.Usage counts at once
 
   kv::StoreLimits store = {};
+  rpc::ResponseLimits responses = {};
   LongReadLimits long_reads = {};
   RangeStreamLimits range_streams = {};
   BackupLimits backups = {};

@@ -68,7 +68,7 @@ class DelayedCall final : public rpc::Handler, private rpc::ReplyReceiver {
     context.backend.confirm([reply = call.reply().with_channel(channel_)](
                                 const rpc::Status& status) { reply.finish(status); });
   }
-  ~DelayedCall() override { channel_->receiver = nullptr; }
+  ~DelayedCall() override { channel_->end(); }
 
   void on_message(std::string_view bytes) override {
     if (handler_) {

@@ -150,21 +150,32 @@ void raise_no_space_alarm(ServiceContext& context) {
 
 void read_store_to_respond(ServiceContext& context, Freshness freshness,
                            const std::shared_ptr<const ClientIdentity>& identity,
-                           const rpc::Reply& reply,
-                           std::function<void(kv::Store&, const ClientIdentity&)> respond) {
-  read_store_as(context, freshness, identity,
-                [&context, freshness, identity, reply, respond = std::move(respond)](
-                    const rpc::Status& status, const ClientIdentity& now, kv::Store* store) {
-                  if (!status.ok()) {
-                    reply.finish(status);
-                  } else if (reply.has_room()) {
-                    respond(*store, now);
-                  } else {
-                    reply.when_room([&context, freshness, identity, reply, respond] {
-                      read_store_to_respond(context, freshness, identity, reply, respond);
-                    });
-                  }
-                });
+                           const rpc::Reply& reply, ResponsePlanner plan, rpc::Permit permit) {
+  auto respond = [=, &context, plan = std::move(plan), permit = std::move(permit)](
+                     const rpc::Status& status, const ClientIdentity& now,
+                     kv::Store* store) mutable {
+    const auto repeat = [&context, freshness, identity, reply, plan](rpc::Permit granted) {
+      read_store_to_respond(context, freshness, identity, reply, plan, std::move(granted));
+    };
+    rpc::Permit held = std::move(permit);
+    if (status.ok() && !held && !reply.has_room()) {
+      reply.when_room([repeat] { repeat(nullptr); });
+      return;
+    }
+    const PlanOrError planned = status.ok() ? plan(*store, now) : status;
+    const auto* response = std::get_if<PlannedResponse>(&planned);
+    if (response == nullptr) {
+      reply.finish(std::get<rpc::Status>(planned));
+    } else if (response->max_bytes > reply.max_message_bytes()) {
+      reply.finish(rpc::answer_too_large(reply.max_message_bytes()));
+    } else if (reply.try_reserve(response->max_bytes, held)) {
+      reply.send(response->encode(), std::move(held));
+      reply.finish({});
+    } else {
+      reply.reserve(response->max_bytes, repeat);
+    }
+  };
+  read_store_as(context, freshness, identity, std::move(respond));
 }
 
 }  // namespace quorate::server

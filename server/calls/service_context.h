@@ -11,12 +11,12 @@
 #include <tuple>
 #include <type_traits>
 #include <utility>
+#include <variant>
 
 #include "quorate/time.h"
 #include "server/api/client_errors.h"
 #include "server/api/settings.h"
 #include "server/auth/credentials.h"
-#include "server/calls/response_memory.h"
 #include "server/cluster/backend.h"
 #include "server/grpc/call.h"
 #include "server/grpc/router.h"
@@ -39,7 +39,6 @@ struct ServiceContext {
   // Called when MemberList or LeaseKeepAlive is refused for lack of a login. Thread-safe.
   std::function<void()> on_anonymous_refusal = [] {};
   std::function<DroppedLines()> dropped_log_lines = [] { return DroppedLines{}; };
-  ResponseMemory response_memory{settings.long_reads};
 
   void fill(pb::ResponseHeader& header, std::int64_t revision) const {
     header.set_cluster_id(backend.cluster().value());
@@ -153,12 +152,25 @@ using ClientStoreReader = std::function<void(const rpc::Status& status,
 void read_store_as(ServiceContext& context, Freshness freshness,
                    const std::shared_ptr<const ClientIdentity>& identity, ClientStoreReader reader);
 
-// Reads the store for a client, and lets `respond` answer the call unless the read fails. It first
-// waits until the client has read its earlier answers, so that answers do not accumulate in memory.
+// A response whose size is known before it is encoded.
+struct PlannedResponse {
+  std::size_t max_bytes = 0;
+  std::function<Bytes()> encode;
+};
+template <class Response>
+PlannedResponse plan_of(Response response) {
+  const std::size_t bytes = response.ByteSizeLong();
+  return {bytes, [kept = std::move(response)] { return rpc::encode(kept); }};
+}
+using PlanOrError = std::variant<PlannedResponse, rpc::Status>;
+using ResponsePlanner = std::function<PlanOrError(kv::Store&, const ClientIdentity&)>;
+
+// Reads the store for a client, and answers its call. The applier never waits: if the client has no
+// room or the response has no permit, this function reads the store again later.
 void read_store_to_respond(ServiceContext& context, Freshness freshness,
                            const std::shared_ptr<const ClientIdentity>& identity,
-                           const rpc::Reply& reply,
-                           std::function<void(kv::Store&, const ClientIdentity&)> respond);
+                           const rpc::Reply& reply, ResponsePlanner plan,
+                           rpc::Permit permit = nullptr);
 
 // Reads the store like read_store_to_respond(). `fill` fills in the response. If `fill` returns an
 // error, the client receives this error instead.
@@ -166,18 +178,16 @@ template <class Response, class Fill>
 void respond_from_store(ServiceContext& context, Freshness freshness,
                         const std::shared_ptr<const ClientIdentity>& identity,
                         const rpc::TypedReply<Response>& answer, Fill fill) {
-  read_store_to_respond(
-      context, freshness, identity, answer.untyped(),
-      [&context, answer, fill = std::move(fill)](kv::Store& store, const ClientIdentity& now) {
-        Response response;
-        context.fill(*response.mutable_header(), store.keys().revision());
-        const rpc::Status filled = fill(response, store, now);
-        if (filled.ok()) {
-          answer(response);
-        } else {
-          answer(filled);
-        }
-      });
+  read_store_to_respond(context, freshness, identity, answer.untyped(),
+                        [&context, fill = std::move(fill)](
+                            kv::Store& store, const ClientIdentity& now) -> PlanOrError {
+                          Response response;
+                          context.fill(*response.mutable_header(), store.keys().revision());
+                          if (const rpc::Status filled = fill(response, store, now); !filled.ok()) {
+                            return filled;
+                          }
+                          return plan_of(std::move(response));
+                        });
 }
 // Returns an empty client, for methods that do not check who the client is.
 inline std::shared_ptr<const ClientIdentity> any_client() {

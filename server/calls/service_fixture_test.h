@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "server/calls/service_context.h"
-#include "server/cluster/outcome_taker.h"
 #include "server/read/long_reads.h"
 #include "server/store/command_codec.h"
 #include "server/store/memory_engine.h"
@@ -92,7 +91,7 @@ class MemoryBackend final : public Backend {
       callback(report_store_failure(applied.error()), {});
       return;
     }
-    kv::StoreOutcome outcome = outcomes_.take(store_, Index{1});
+    kv::StoreOutcome outcome = store_.take_outcome(Index{1});
     const rpc::Status status = status_of(outcome.refusal);
     callback(status, std::move(outcome));
   }
@@ -276,7 +275,6 @@ class MemoryBackend final : public Backend {
   bool is_cold_ = false;
   Duration transfer_pause_{0};
   kv::Store store_;
-  OutcomeTaker outcomes_;
   std::string failure_;
   std::optional<Fault> fault_;
   bool has_caught_up_ = true;
@@ -295,23 +293,20 @@ struct AnswerOf {
 // A call without streams, which the handler answers immediately.
 class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
  public:
-  explicit TestCall(std::string token) {
+  explicit TestCall(std::string token, std::shared_ptr<rpc::ResponseMemory> memory =
+                                           std::make_shared<rpc::ResponseMemory>())
+      : mailbox_(std::make_shared<AtOnce>(std::move(memory))) {
     metadata_.token = std::move(token);
     channel_->receiver = this;
+    channel_->room = mailbox_->memory().limits().call_bytes;
+    channel_->backlog = std::make_shared<rpc::SendBacklog>(kConnectionBytes);
   }
-  ~TestCall() override {
-    channel_->receiver = nullptr;
-    read_all();
-    leave_room();
-  }
+  ~TestCall() override { channel_->end(); }
 
   [[nodiscard]] const rpc::Metadata& metadata() const override { return metadata_; }
   [[nodiscard]] std::string peer() const override { return "test"; }
   [[nodiscard]] rpc::Reply reply() override { return {channel_, mailbox_, ticket_}; }
-  void send(const Bytes& message) override {
-    sent_.push_back(message);
-    channel_->unsent.fetch_add(reads_slowly_ ? message.size() : 0);
-  }
+  void send(const Bytes& message) override { on_reply(rpc::Message{message}); }
   void finish(const rpc::Status& status) override {
     status_ = status;
     if (on_end_) {
@@ -324,31 +319,31 @@ class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
   void limit_messages(std::size_t bytes) { channel_->max_message_bytes = bytes; }
   void wants_leader(bool wanted) { metadata_.needs_leader = wanted; }
   void set_client_version(std::string version) { metadata_.client_version = std::move(version); }
-  // From now on, sent messages count as unsent until read_all().
+  void set_method(std::string_view path) { channel_->method = path; }
+  // From now on, sent messages count as unsent and keep their permits until read_all().
   void read_slowly() { reads_slowly_ = true; }
-  void read(std::size_t bytes) {
-    channel_->unsent.fetch_sub(bytes);
-    channel_->retained.fetch_add(bytes);
-  }
   void read_all() {
-    channel_->unsent.store(0);
-    channel_->retained.store(0);
+    unread_bytes_ = 0;
+    channel_->set_unsent(0);
+    std::exchange(permits_, {}).clear();
+    channel_->resume_waiting();
   }
-  // Simulates the JSON gateway, which frees a message long before the client has its copy.
-  void free_messages() { sent_.clear(); }
   // Simulates a connection with a full send buffer, until leave_room().
-  void crowd() {
-    channel_->backlog = std::make_shared<rpc::SendBacklog>(1);
-    channel_->backlog->set_unsent(1);
-  }
+  void crowd() { channel_->backlog->set_unsent(kConnectionBytes); }
   void leave_room() {
-    if (channel_->backlog) {
-      channel_->backlog->set_unsent(0);
-      channel_->backlog->run_waiting();
-    }
+    channel_->backlog->set_unsent(0);
+    channel_->backlog->resume_waiting();
+  }
+  // Simulates the stall timer of the client port. Returns whether it would end the call.
+  [[nodiscard]] bool is_stalled() {
+    return channel_->check_progress() == rpc::ReplyChannel::Progress::kStalled;
   }
   // Simulates a client that has disconnected.
-  void hang_up() { channel_->over.store(true); }
+  void hang_up() {
+    channel_->over.store(true);
+    channel_->drop_waiting();
+    std::exchange(permits_, {}).clear();
+  }
   // Returns the HTTP page of the answer. Its status is 0 if there is none.
   [[nodiscard]] const rpc::Page& page() const { return page_; }
   [[nodiscard]] bool counts_as_pending() const { return *pending_bytes_ > 0; }
@@ -364,12 +359,21 @@ class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
   }
 
  private:
+  static constexpr std::size_t kConnectionBytes = std::size_t{1} << 30U;
+
   struct AtOnce final : rpc::ReplyMailbox {
+    using ReplyMailbox::ReplyMailbox;
     void put(rpc::ReplyTask task) override { rpc::deliver(std::move(task)); }
   };
   void on_reply(rpc::ReplyPart part) override {
-    if (const Bytes* message = rpc::message_in(part)) {
-      send(*message);
+    if (const auto* message = std::get_if<rpc::Message>(&part)) {
+      EXPECT_TRUE(message->permit || !mailbox_->memory().needs_permit(message->bytes.size()));
+      sent_.push_back(message->bytes);
+      if (reads_slowly_) {
+        unread_bytes_ += message->bytes.size();
+        channel_->set_unsent(unread_bytes_);
+        permits_.push_back(message->permit);
+      }
     } else if (auto* page = std::get_if<rpc::Page>(&part)) {
       page_ = std::move(*page);
     } else {
@@ -377,9 +381,9 @@ class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
     }
   }
 
+  std::shared_ptr<AtOnce> mailbox_;
   rpc::Metadata metadata_;
   std::shared_ptr<rpc::ReplyChannel> channel_ = std::make_shared<rpc::ReplyChannel>();
-  std::shared_ptr<AtOnce> mailbox_ = std::make_shared<AtOnce>();
   std::shared_ptr<std::atomic<std::size_t>> pending_bytes_ =
       std::make_shared<std::atomic<std::size_t>>();
   rpc::RequestTicket ticket_ = std::make_shared<rpc::PendingRequest>(pending_bytes_, 1);
@@ -387,6 +391,8 @@ class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
   std::optional<rpc::Status> status_;
   std::function<void(rpc::Code)> on_end_;
   bool reads_slowly_ = false;
+  std::size_t unread_bytes_ = 0;
+  std::vector<rpc::Permit> permits_;
   rpc::Page page_{0, {}, {}};
 };
 

@@ -52,7 +52,7 @@ void ClusterBackend::on_proposal_outcome(const std::shared_ptr<WaitingRequest>& 
                                          RequestRoute route, const Outcome& outcome,
                                          StateMachine* machine) {
   if (machine != nullptr) {
-    auto result = outcomes_.take(static_cast<kv::Store&>(*machine), outcome.position.index);
+    auto result = static_cast<kv::Store&>(*machine).take_outcome(outcome.position.index);
     loop_.post([this, request, result = std::move(result)]() mutable {
       if (leader() != self()) {
         const Instant now = env_.now();

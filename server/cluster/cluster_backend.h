@@ -25,7 +25,6 @@
 #include "server/api/client_errors.h"
 #include "server/api/settings.h"
 #include "server/cluster/backend.h"
-#include "server/cluster/outcome_taker.h"
 #include "server/cluster/transfer_rate.h"
 
 namespace quorate::server {
@@ -157,7 +156,6 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   std::atomic<std::uint64_t> leader_{0};
   std::atomic<std::uint64_t> term_{0};
   std::atomic<std::uint64_t> leader_changes_{0};
-  OutcomeTaker outcomes_;
   TransferRate transfer_rate_;
   std::atomic<std::uint64_t> applied_{0};
   std::atomic<std::int64_t> failure_second_{-1};  // when a failure of the store was logged last

@@ -29,29 +29,25 @@ void limit_responses(std::uint64_t budget, const MemoryShares& shares, ServeOpti
   const std::size_t largest = budget / 2;
   if (!options.given.contains("max-response-bytes")) {
     lower_to(options.max_answer_bytes, largest);
+    options.responses.memory_with_index = shares.index + shares.clients;
   }
   if (!options.given.contains("max-json-response-bytes")) {
     constexpr std::size_t kJsonGrowth = 8;  // the conversion needs up to seven times the size
     lower_to(options.max_json_answer_bytes, largest / kJsonGrowth);
   }
-  // `small_response` stays, so that a stalled list delays neither pages nor single keys.
-  LongReadLimits& reads = options.long_reads;
-  lower_to(reads.memory, shares.clients / 2);
-  reads.max_memory = reads.memory + largest;
-  lower_to(options.max_client_bytes, shares.clients / 4);
-  lower_to(options.max_stream_bytes, shares.clients / 4);
-  lower_to(options.store.queued_response_bytes, shares.clients / 16);
+  // `small_bytes` stays, so that a stalled list delays neither pages nor single keys.
+  lower_to(options.responses.large_memory, shares.clients / 2);
+  lower_to(options.responses.connection_bytes, shares.clients / 8);
 }
 
 // A stream pauses at its limit of unsent bytes, and may then hold one more piece. Both sizes shrink
 // with the share, so that more than a hundred slow streams fit into it.
 void limit_streams(const MemoryShares& shares, ServeOptions& options) {
   const std::size_t piece = std::max<std::size_t>(shares.clients / 1024, 1);
-  lower_to(options.watches.unsent_bytes, piece);
+  lower_to(options.responses.call_bytes, piece);
   lower_to(options.watches.chunk_bytes, piece);
   lower_to(options.watches.round_bytes, 4 * piece);
   lower_to(options.range_streams.part_bytes, 2 * piece);
-  lower_to(options.range_streams.unsent_bytes, 4 * piece);
 }
 
 void limit_watches(const MemoryShares& shares, ServeOptions& options) {

@@ -4,59 +4,154 @@
 
 namespace quorate::rpc {
 
-const Bytes* message_in(const ReplyPart& part) {
-  const PacedMessage* paced = std::get_if<PacedMessage>(&part);
-  return paced != nullptr ? &paced->message : std::get_if<Bytes>(&part);
-}
-
-void ReplyChannel::add_waiting(std::size_t bytes) {
-  in_mailbox.fetch_add(bytes, std::memory_order_relaxed);
-  if (backlog) {
-    backlog->in_mailbox.fetch_add(bytes, std::memory_order_relaxed);
+void SendBacklog::resume_waiting() {
+  while (!waiting_.empty() && has_room()) {
+    const std::shared_ptr<ReplyChannel> call = std::move(waiting_.front());
+    waiting_.pop_front();
+    call->place_in_backlog_.reset();
+    call->resume_waiting();
   }
 }
 
-void ReplyChannel::remove_waiting(std::size_t bytes) {
-  in_mailbox.fetch_sub(bytes, std::memory_order_relaxed);
-  if (backlog) {
-    backlog->in_mailbox.fetch_sub(bytes, std::memory_order_relaxed);
+// ---- The channel
+
+void ReplyChannel::add_waiting(const Message& message) {
+  in_mailbox_.fetch_add(message.bytes.size(), std::memory_order_relaxed);
+  if (backlog && !message.permit) {
+    backlog->in_mailbox_.fetch_add(message.bytes.size(), std::memory_order_relaxed);
   }
 }
 
-void Reply::put_message(ReplyPart part) const {
-  channel_->add_waiting(message_in(part)->size());
-  mailbox_->put({channel_, std::move(part)});
+void ReplyChannel::remove_waiting(const Message& message) {
+  in_mailbox_.fetch_sub(message.bytes.size(), std::memory_order_relaxed);
+  if (backlog && !message.permit) {
+    backlog->in_mailbox_.fetch_sub(message.bytes.size(), std::memory_order_relaxed);
+  }
 }
 
-void Reply::send(Bytes message) const { put_message(std::move(message)); }
+bool ReplyChannel::set_unsent(std::size_t bytes) {
+  const std::size_t before = unsent_.load(std::memory_order_relaxed);
+  unsent_.store(bytes, std::memory_order_relaxed);
+  sent_since_check_ += before - std::min(before, bytes);
+  return !waiting_.empty() && !place_in_backlog_ && unsent_bytes() < room &&
+         !std::exchange(needs_resume_, true);
+}
 
-void Reply::send_paced(Bytes message) const { put_message(PacedMessage{std::move(message)}); }
+void ReplyChannel::begin_sending(const Permit& permit) {
+  sending_ = permit;
+  sent_since_check_ = 0;
+  receiver->set_stall_timer();
+}
 
-void Reply::finish(Status status) const { mailbox_->put({channel_, std::move(status)}); }
+void ReplyChannel::wait_for_room(ResumeCallback resume, bool holds_view) {
+  waiting_.push_back(std::move(resume));
+  if (holds_view) {
+    holds_view_ = true;
+    sent_since_check_ = 0;
+    receiver->set_stall_timer();
+  }
+}
 
-void Reply::send_page(Page page) const { mailbox_->put({channel_, std::move(page)}); }
+void ReplyChannel::resume_waiting() {
+  needs_resume_ = false;
+  if (waiting_.empty() || place_in_backlog_ || unsent_bytes() >= room) {
+    return;
+  }
+  if (backlog && !backlog->has_room()) {
+    place_in_backlog_ = backlog->waiting_.insert(backlog->waiting_.end(), shared_from_this());
+    return;
+  }
+  holds_view_ = false;
+  for (const ResumeCallback& resume : std::exchange(waiting_, {})) {
+    if (receiver != nullptr) {
+      resume();
+    }
+  }
+}
 
-void Reply::when_room(ResumeCallback resume) const { mailbox_->put({channel_, std::move(resume)}); }
+void ReplyChannel::drop_waiting() {
+  if (const auto place = std::exchange(place_in_backlog_, std::nullopt)) {
+    backlog->waiting_.erase(*place);
+  }
+  holds_view_ = false;
+  waiting_.clear();
+}
+
+void ReplyChannel::end() {
+  receiver = nullptr;
+  over.store(true, std::memory_order_relaxed);
+  drop_waiting();
+}
+
+ReplyChannel::Progress ReplyChannel::check_progress() {
+  const Permit permit = is_sending_large_message() ? sending_.lock() : nullptr;
+  if (!permit && !holds_view_) {
+    return Progress::kHoldsNothing;
+  }
+  const std::size_t too_little = permit && permit->is_wanted() ? permit->bytes() / 10 : 0;
+  return std::exchange(sent_since_check_, 0) > too_little ? Progress::kReading : Progress::kStalled;
+}
 
 void deliver(ReplyTask task) {
   ReplyChannel& channel = *task.channel;
-  if (const Bytes* message = message_in(task.part)) {
-    channel.remove_waiting(message->size());
+  if (const Message* message = std::get_if<Message>(&task.part)) {
+    channel.remove_waiting(*message);
   }
   if (channel.receiver != nullptr) {
-    if (ResumeCallback* resume = std::get_if<ResumeCallback>(&task.part)) {
-      channel.backlog->wait([waits = task.channel, go = std::move(*resume)] {
-        if (waits->receiver != nullptr) {
-          go();
-        }
-      });
+    if (const ResumeCallback* resume = std::get_if<ResumeCallback>(&task.part)) {
+      (*resume)();
     } else {
       channel.receiver->on_reply(std::move(task.part));
     }
   }
   if (channel.backlog) {
-    channel.backlog->run_waiting();
+    channel.backlog->resume_waiting();
   }
+  channel.resume_waiting();
+}
+
+// ---- The reply
+
+void Reply::send(Bytes message, Permit permit) const {
+  Message part{std::move(message), std::move(permit)};
+  channel_->add_waiting(part);
+  mailbox_->put({channel_, std::move(part)});
+}
+
+void Reply::finish(Status status) const { mailbox_->put({channel_, std::move(status)}); }
+
+void Reply::send_page(Page page) const { mailbox_->put({channel_, std::move(page)}); }
+
+void Reply::when_room(ResumeCallback resume) const {
+  wait_for_room(std::move(resume), /*holds_view=*/false);
+}
+
+void Reply::wait_for_room(ResumeCallback resume, bool holds_view) const {
+  mailbox_->put({channel_, [&channel = *channel_, resume = std::move(resume), holds_view] {
+                   channel.wait_for_room(resume, holds_view);
+                 }});
+}
+
+bool Reply::try_reserve(std::size_t bytes, Permit& permit) const {
+  if (permit) {
+    permit->resize(bytes);
+  } else if (memory().needs_permit(bytes)) {
+    permit = mailbox_->memory().try_acquire(bytes);
+    return permit != nullptr;
+  }
+  return true;
+}
+
+void Reply::reserve(std::size_t bytes, std::function<void(Permit)> resume) const {
+  if (!memory().needs_permit(bytes)) {
+    wait_for_room([resume = std::move(resume)] { resume(nullptr); }, /*holds_view=*/true);
+    return;
+  }
+  const auto has_left = [channel = channel_] { return channel->over.load(); };
+  auto on_granted = [reply = *this, resume = std::move(resume)](const Permit& permit) {
+    reply.mailbox_->put({reply.channel_, [resume, permit] { resume(permit); }});
+  };
+  mailbox_->memory().acquire(channel_->method, {bytes, has_left, std::move(on_granted)});
 }
 
 }  // namespace quorate::rpc

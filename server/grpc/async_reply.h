@@ -4,82 +4,64 @@
 // copy and use at any time. It puts each part of the answer into the mailbox of the call's actor.
 // The actor drops the part if the call is over (cancelled, past its deadline, or its connection
 // lost).
+//
+// A sender keeps the memory of its responses bounded in two ways:
+//
+// - It pauses while has_room() is false, so that small messages do not pile up for a slow client.
+// - It reserves a permit before it builds a large message (response_memory.h). A large message
+//   without a permit fails its call, and a run of the simulator.
 #pragma once
 
 #include <algorithm>
 #include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
+#include <list>
 #include <memory>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <variant>
 #include <vector>
 
 #include "quorate/bytes.h"
+#include "server/grpc/response_memory.h"
 #include "server/grpc/status.h"
 
 namespace quorate::rpc {
 
 using ResumeCallback = std::function<void()>;
 
-// Counts the unsent bytes that are exempt from the limits for slow clients: the responses of calls
-// without a stream, and messages sent after a check of has_room(). A single such message may exceed
-// any limit, even if the client reads all the time.
-class ExemptBytes {
- public:
-  void add(std::size_t bytes) { bytes_ += bytes; }
-  // Updates the count when `unsent` bytes remain in the queue. No more than these can be exempt.
-  void limit_to(std::size_t unsent) { bytes_ = std::min(bytes_, unsent); }
-  // Returns how many of the `unsent` bytes count towards the limits.
-  [[nodiscard]] std::size_t counted(std::size_t unsent) const {
-    return unsent - std::min(bytes_, unsent);
-  }
+class ReplyChannel;
 
- private:
-  std::size_t bytes_ = 0;
-};
-
-// SendBacklog: counts the unsent bytes of all calls of one connection, and keeps the callbacks of
-// calls that wait until fewer bytes are unsent.
+// SendBacklog: counts the memory of the small unsent messages of one connection, and keeps the
+// calls that wait until it has shrunk.
 class SendBacklog {
  public:
   explicit SendBacklog(std::size_t room) : room_(room) {}
 
-  // ---- Thread-safe
-
+  // Thread-safe.
   [[nodiscard]] bool has_room() const {
-    return in_mailbox.load(std::memory_order_relaxed) + unsent() < room_;
+    return in_mailbox_.load(std::memory_order_relaxed) + unsent() < room_;
   }
-  std::atomic<std::size_t> in_mailbox{0};  // bytes of messages in the mailbox
 
   // ---- Only from the connection's actor
 
-  // Returns the number of bytes for which the client's flow-control windows have no room yet.
-  // A small message counts with its whole size until its last byte is sent.
   [[nodiscard]] std::size_t unsent() const { return unsent_.load(std::memory_order_relaxed); }
-  void set_unsent(std::size_t bytes) {
-    unsent_.store(bytes, std::memory_order_relaxed);
-    exempt.limit_to(bytes);
-  }
-  ExemptBytes exempt;
-  void wait(ResumeCallback resume) { waiting_.push_back(std::move(resume)); }
-  // Runs the waiting callbacks if there is room. Each callback checks has_room() again, because the
-  // callbacks before it may have used the room.
-  void run_waiting() {
-    if (!waiting_.empty() && has_room()) {
-      for (const ResumeCallback& resume : std::exchange(waiting_, {})) {
-        resume();
-      }
-    }
-  }
-  // Drops the waiting callbacks, because the connection is closed.
-  void drop_waiting() { waiting_.clear(); }
+  void set_unsent(std::size_t bytes) { unsent_.store(bytes, std::memory_order_relaxed); }
+  // Resumes the waiting calls while there is room.
+  void resume_waiting();
 
  private:
+  friend class ReplyChannel;
+  using Calls = std::list<std::shared_ptr<ReplyChannel>>;
+
   const std::size_t room_;
+  std::atomic<std::size_t> in_mailbox_{0};
   std::atomic<std::size_t> unsent_{0};
-  std::vector<ResumeCallback> waiting_;
+  Calls waiting_;
 };
 
 // The answer to a web request that is not a call, such as GET /health.
@@ -89,16 +71,19 @@ struct Page {
   std::string body;
 };
 
-// A message that is exempt from the limits for slow clients, because its sender checked has_room().
-struct PacedMessage {
-  Bytes message;
+// The permit is declared first, so that it returns only after the bytes are freed.
+struct Message {
+  Message() = default;
+  explicit Message(Bytes content, Permit its_permit = nullptr)
+      : permit(std::move(its_permit)), bytes(std::move(content)) {}
+
+  Permit permit;
+  Bytes bytes;
 };
 
-// One part of an answer: a message, the status that ends the call, a web page, or a callback to run
-// when the client has room.
-using ReplyPart = std::variant<Bytes, PacedMessage, Status, Page, ResumeCallback>;
-// Returns the message in `part`, or null if it contains none.
-const Bytes* message_in(const ReplyPart& part);
+// One part of an answer: a message, the status that ends the call, a web page, or a function that
+// runs on the call's actor. A receiver gets only the first three.
+using ReplyPart = std::variant<Message, Status, Page, ResumeCallback>;
 
 // Receives the parts of an answer, on the actor that owns the call.
 class ReplyReceiver {
@@ -108,21 +93,68 @@ class ReplyReceiver {
   ReplyReceiver& operator=(const ReplyReceiver&) = delete;
   virtual ~ReplyReceiver() = default;
   virtual void on_reply(ReplyPart part) = 0;
+  // Schedules a call of ReplyChannel::check_progress() after the stall timeout, instead of an
+  // earlier one.
+  virtual void set_stall_timer() {}
 };
 
 // The state that a call shares with its replies. It lives until the last reply is destroyed.
-struct ReplyChannel {
+class ReplyChannel : public std::enable_shared_from_this<ReplyChannel> {
+ public:
+  enum class Progress : std::uint8_t { kHoldsNothing, kReading, kStalled };
+
   ReplyReceiver* receiver = nullptr;  // used only by the owning actor; null when the call is over
   std::atomic<bool> over{false};
-  std::atomic<std::size_t> in_mailbox{0};  // bytes of messages in the mailbox
-  std::atomic<std::size_t> unsent{0};      // bytes for which the client's window has no room yet
-  std::atomic<std::size_t> retained{0};    // see Reply::retained_bytes()
-  std::shared_ptr<SendBacklog> backlog;    // null if the connection serves one call at a time
-  std::size_t max_message_bytes = kMaxMessage;  // set before the first reply exists
+  // ---- These fields are set before the first reply exists
+  std::string_view method;
+  std::shared_ptr<SendBacklog> backlog;  // null if the connection serves one call at a time
+  std::size_t room = SIZE_MAX;           // ResponseLimits::call_bytes
+  std::size_t max_message_bytes = kMaxMessage;
 
-  // These functions update `in_mailbox` of the call and of its connection.
-  void add_waiting(std::size_t bytes);
-  void remove_waiting(std::size_t bytes);
+  // ---- Thread-safe
+
+  // These functions count a message that has not reached the connection yet.
+  void add_waiting(const Message& message);
+  void remove_waiting(const Message& message);
+  [[nodiscard]] std::size_t unsent_bytes() const {
+    return in_mailbox_.load(std::memory_order_relaxed) + unsent_.load(std::memory_order_relaxed);
+  }
+  [[nodiscard]] bool has_room() const {
+    return unsent_bytes() < room && (backlog == nullptr || backlog->has_room());
+  }
+
+  // ---- Only from the call's actor
+
+  // Records how many bytes wait in the connection. Returns true if the call needs resume_waiting().
+  bool set_unsent(std::size_t bytes);
+  // Records that the connection is now sending a message with this permit.
+  void begin_sending(const Permit& permit);
+  [[nodiscard]] bool is_sending_large_message() const {
+    return unsent_.load(std::memory_order_relaxed) > 0 && !sending_.expired();
+  }
+  // Keeps `resume` until has_room() is true. If `holds_view`, the client must not stall meanwhile.
+  void wait_for_room(ResumeCallback resume, bool holds_view);
+  void resume_waiting();
+  void drop_waiting();
+  // Marks the call as over. The connection may still be sending its messages.
+  void end();
+
+  // Judges the time since set_stall_timer() or the last check. A call that holds a permit or a view
+  // of the store is stalled if its client has read nothing. While other responses wait for memory,
+  // the client must have read a tenth of the permit. The owner ends a stalled call.
+  Progress check_progress();
+
+ private:
+  friend class SendBacklog;
+
+  std::atomic<std::size_t> in_mailbox_{0};
+  std::atomic<std::size_t> unsent_{0};
+  std::vector<ResumeCallback> waiting_;
+  std::optional<SendBacklog::Calls::iterator> place_in_backlog_;
+  bool needs_resume_ = false;  // set_unsent() has returned true
+  bool holds_view_ = false;
+  std::weak_ptr<GrantedMemory> sending_;
+  std::size_t sent_since_check_ = 0;
 };
 
 // A task for the actor that owns the call.
@@ -134,11 +166,16 @@ struct ReplyTask {
 // The mailbox of the actor that owns the calls. Thread-safe.
 class ReplyMailbox {
  public:
-  ReplyMailbox() = default;
+  explicit ReplyMailbox(std::shared_ptr<ResponseMemory> memory = std::make_shared<ResponseMemory>())
+      : memory_(std::move(memory)) {}
   ReplyMailbox(const ReplyMailbox&) = delete;
   ReplyMailbox& operator=(const ReplyMailbox&) = delete;
   virtual ~ReplyMailbox() = default;
   virtual void put(ReplyTask task) = 0;
+  [[nodiscard]] ResponseMemory& memory() const { return *memory_; }
+
+ private:
+  const std::shared_ptr<ResponseMemory> memory_;
 };
 
 // Passes one part of an answer to its call. Requires: runs on the actor that owns the call.
@@ -173,11 +210,8 @@ class Reply {
         RequestTicket ticket = {})
       : channel_(std::move(channel)), mailbox_(std::move(mailbox)), ticket_(std::move(ticket)) {}
 
-  // Sends the next message. Has no effect after finish().
-  void send(Bytes message) const;
-  // Sends a message even if it exceeds the limits for slow clients. Requires: the caller has
-  // checked has_room().
-  void send_paced(Bytes message) const;
+  // Sends the next message. Has no effect after finish(). Requires: a large message has a permit.
+  void send(Bytes message, Permit permit = nullptr) const;
   void finish(Status status) const;
   void send_page(Page page) const;
 
@@ -195,33 +229,36 @@ class Reply {
     }
   }
 
-  // Returns the size of the largest message that the call accepts. A larger one ends the call.
-  [[nodiscard]] std::size_t max_message_bytes() const { return channel_->max_message_bytes; }
   // Returns whether the call is over, so that an answer is useless. It can become true at any time.
   [[nodiscard]] bool over() const { return channel_->over.load(std::memory_order_relaxed); }
+  // Returns the size of the largest response that the sender may build.
+  [[nodiscard]] std::size_t max_message_bytes() const {
+    return std::min(channel_->max_message_bytes, memory().max_response_bytes());
+  }
   // Returns the size of the messages that were passed to send() and not yet sent to the client.
-  // Callers that send many messages must pause while this size is large: if it exceeds
-  // Options::max_stream_bytes, the next message ends the call.
-  [[nodiscard]] std::size_t unsent_bytes() const {
-    return channel_->in_mailbox.load(std::memory_order_relaxed) +
-           channel_->unsent.load(std::memory_order_relaxed);
-  }
-  // Returns how many sent bytes are still in memory, because the rest of their message is unsent.
-  [[nodiscard]] std::size_t retained_bytes() const {
-    return channel_->retained.load(std::memory_order_relaxed);
-  }
+  [[nodiscard]] std::size_t unsent_bytes() const { return channel_->unsent_bytes(); }
 
-  // Returns whether the calls of this client together have few enough unsent bytes for a large
-  // response. Callers check this before they read the data for the response.
-  [[nodiscard]] bool has_room() const {
-    return channel_->backlog == nullptr || channel_->backlog->has_room();
-  }
-  // Runs `resume` on the call's actor as soon as has_room() is true, or never if the call ends
-  // first. Requires: has_room() was false, and `resume` does not block.
+  // ---- Waiting. The callbacks run on the call's actor, or never if the call ends first. They must
+  // not block.
+
+  // Returns whether the client has read enough of this call and of its connection for a further
+  // message. Callers check this before they read the data for the message.
+  [[nodiscard]] bool has_room() const { return channel_->has_room(); }
+  // Runs `resume` as soon as has_room() is true. Requires: the caller holds no view meanwhile.
   void when_room(ResumeCallback resume) const;
 
+  // Returns whether a message of this size may be sent now, because it is small or has a permit.
+  // Sets `permit` if memory is free, and resizes a permit that the caller already has.
+  [[nodiscard]] bool try_reserve(std::size_t bytes, Permit& permit) const;
+  // Waits for a permit if a message of this size is large, and otherwise for room. The caller may
+  // hold a view meanwhile, because the wait does not outlast a stalled client.
+  void reserve(std::size_t bytes, std::function<void(Permit)> resume) const;
+  [[nodiscard]] const ResponseMemory& memory() const { return mailbox_->memory(); }
+  // Returns how many calls of this method wait for a permit.
+  [[nodiscard]] std::size_t calls_waiting() const { return memory().waiting(channel_->method); }
+
  private:
-  void put_message(ReplyPart part) const;
+  void wait_for_room(ResumeCallback resume, bool holds_view) const;
 
   std::shared_ptr<ReplyChannel> channel_;
   std::shared_ptr<ReplyMailbox> mailbox_;

@@ -35,7 +35,7 @@ TEST(Reply, TheCallReceivesThePartsInOrderWhenItsActorRunsTheTasks) {
   }
   EXPECT_EQ(reply.unsent_bytes(), 0U);
   ASSERT_EQ(caller.words.size(), 2U);
-  EXPECT_EQ(std::get<Bytes>(caller.words[0]).text(), "abc");
+  EXPECT_EQ(std::get<Message>(caller.words[0]).bytes.text(), "abc");
   EXPECT_EQ(describe(std::get<Status>(caller.words[1])), "NotFound: gone");
 }
 

@@ -50,7 +50,7 @@ class Call {
 
   // ---- Only from the call's actor
 
-  // Sends the next message. It is buffered until the client's flow-control window has room.
+  // Sends the next small message. It is buffered until the client's flow-control window has room.
   virtual void send(const Bytes& message) = 0;
   // Ends the call. The handler receives nothing more, and is destroyed soon afterwards.
   virtual void finish(const Status& status) = 0;

@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "server/grpc/call.h"
 
@@ -21,6 +22,10 @@ class Router {
   // Adds a page for GET requests with exactly this path.
   void add_page(std::string path, PageHandler handler);
 
+  // Sets the memory that the responses of all methods share.
+  void set_response_memory(std::shared_ptr<ResponseMemory> memory) { memory_ = std::move(memory); }
+  [[nodiscard]] const std::shared_ptr<ResponseMemory>& response_memory() const { return memory_; }
+
   // These functions return null if the path is unknown.
   [[nodiscard]] const Method* find(std::string_view path) const;
   [[nodiscard]] const PageHandler* find_page(std::string_view path) const;
@@ -32,6 +37,7 @@ class Router {
  private:
   std::map<std::string, Method, std::less<>> methods_;
   std::map<std::string, PageHandler, std::less<>> pages_;
+  std::shared_ptr<ResponseMemory> memory_ = std::make_shared<ResponseMemory>();
 };
 
 }  // namespace quorate::rpc

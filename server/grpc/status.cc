@@ -26,6 +26,13 @@ Status answer_too_large(std::size_t limit) {
                   limit)};
 }
 
+Status stalled_client() {
+  return {
+      Code::kDeadlineExceeded,
+      "the client has stopped reading its responses; check its disk and its network, and repeat "
+      "the request. If the request contains writes, they were executed"};
+}
+
 std::string_view name_of(Code code) {
   const auto at = static_cast<std::size_t>(code);
   QUORATE_ASSERT(at < kCodeNames.size());

@@ -42,6 +42,8 @@ struct Status {
 inline constexpr std::size_t kMaxMessage = 0x7fffffff;
 // Returns the error for a call whose response would have more bytes than `limit`.
 Status answer_too_large(std::size_t limit);
+// Returns the error for a call that ReplyChannel::check_progress() has found stalled.
+Status stalled_client();
 
 // Returns the code as clients print it, such as `PermissionDenied`.
 std::string_view name_of(Code code);

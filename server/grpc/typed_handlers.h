@@ -54,11 +54,24 @@ class TypedReply {
  public:
   explicit TypedReply(Reply reply) : reply_(std::move(reply)) {}
 
-  void operator()(const Response& response) const { encoded(encode(response)); }
-  // Sends a response that the caller has already encoded.
-  void encoded(Bytes response) const {
-    reply_.send(std::move(response));
+  // Requires: the response is small (response_memory.h).
+  void operator()(const Response& response) const {
+    reply_.send(encode(response));
     reply_.finish({});
+  }
+  // Sends a response that may be large. It waits for its permit in memory, so its size and the
+  // number of such calls must have other limits.
+  void send_when_permitted(const Response& response) const {
+    const Bytes message = encode(response);
+    const auto send = [reply = reply_, message](Permit permit) {
+      reply.send(message, std::move(permit));
+      reply.finish({});
+    };
+    if (Permit permit; reply_.try_reserve(message.size(), permit)) {
+      send(std::move(permit));
+    } else {
+      reply_.reserve(message.size(), send);
+    }
   }
   void operator()(Status status) const { reply_.finish(std::move(status)); }
   [[nodiscard]] bool over() const { return reply_.over(); }

@@ -151,24 +151,8 @@ void Connection::flush() {
   if (!full_ && session_->is_over()) {
     leave();
   }
-  record_progress();
   count_memory();
 }
-
-void Connection::record_progress() {
-  const std::size_t output = session_->output_bytes();
-  const std::uint64_t goal = sent_bytes_ + output / 15;
-  if (output <= context_.options.small_response) {
-    stalls_at_ = kNever;
-  } else if (stalls_at_ == kNever || sent_bytes_ >= sent_bytes_goal_) {
-    stalls_at_ = context_.now() + context_.options.time_to_send;
-    sent_bytes_goal_ = goal;
-  } else {
-    sent_bytes_goal_ = std::min(sent_bytes_goal_, goal);  // the client may have cancelled a call
-  }
-}
-
-bool Connection::is_stalled() const { return stalls_at_ != kNever && context_.now() >= stalls_at_; }
 
 // Copies `piece` to the output buffer. Other connections use the same buffer, so flush() must pass
 // the buffer's content to the stream before it returns.

@@ -54,7 +54,6 @@ class Connection final : public MeteredConnection, private env::StreamEvents, pr
   // Closes the connection without sending the remaining output.
   void close() override;
   [[nodiscard]] bool is_closed() const { return state_ == ConnectionState::kClosed; }
-  [[nodiscard]] bool is_stalled() const override;
 
   // Used only by the owner.
   bool flush_scheduled = false;
@@ -81,7 +80,6 @@ class Connection final : public MeteredConnection, private env::StreamEvents, pr
 
   void on_input();
   void count_memory();
-  void record_progress();
   void detect_protocol(std::string_view bytes);
   void append(std::string_view piece);
   void send_gathered();
@@ -104,9 +102,6 @@ class Connection final : public MeteredConnection, private env::StreamEvents, pr
   std::uint64_t drained_bytes_ =
       0;                           // bytes that had left the stream at the last client_is_reading()
   bool closes_when_sent_ = false;  // in state `leaving`: closes as soon as the output is sent
-  // The connection is stalled from this time on, unless `sent_bytes_` reaches the goal.
-  Instant stalls_at_ = kNever;
-  std::uint64_t sent_bytes_goal_ = 0;
   env::CallbackTimer alarm_;
 };
 

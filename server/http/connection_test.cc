@@ -63,7 +63,6 @@ class ConnectionTest : public ::testing::Test, private ConnectionOwner {
   static HttpOptions options() {
     HttpOptions options;
     options.max_unsent = 10;
-    options.small_response = 500'000;
     options.max_waiting_frames = 10;
     options.max_queued_writes = 10;
     return options;
@@ -108,30 +107,25 @@ TEST_F(ConnectionTest, AClientThatClosesItsSendingSideDuringACallIsDisconnected)
   EXPECT_FALSE(events->half_closed());
 }
 
-TEST_F(ConnectionTest, IsStalledOnlyWhileALargeResponseMakesLittleProgress) {
+TEST_F(ConnectionTest, ClosesIfItsLargeJsonResponseStalls) {
   say("POST /v3/kv/range HTTP/1.1\r\nHost: a\r\nContent-Length: 18\r\n\r\n{\"key\":\"aG9sZA==\"}");
-  const Duration time_to_send = world.options().time_to_send;
-  world.pass(time_to_send);
   pb::RangeResponse response;
-  response.add_kvs()->set_value(
-      std::string(750'000, 'v'));  // progress needs two pieces of its JSON
-  world.seen.held.at(0).send(rpc::encode(response));
+  response.add_kvs()->set_value(std::string(750'000, 'v'));
+  const std::weak_ptr permit = [&] {
+    rpc::Permit granted = world.memory().try_acquire(750'000);
+    world.seen.held.at(0).send(rpc::encode(response), granted);
+    return granted;
+  }();
   world.seen.held.at(0).finish({});
   flush();
-  EXPECT_FALSE(connection.is_stalled());
-  world.pass(time_to_send);
-  read_some();
-  EXPECT_TRUE(connection.is_stalled());
-  read_some();
-  EXPECT_FALSE(connection.is_stalled());
-  while (heard.size() < 900'000) {
+  EXPECT_GT(permit.lock()->bytes(), 1'000'000U) << "the permit must cover the JSON";
+  for (int i = 0; i < 3; ++i) {
     read_some();
+    world.pass(world.memory().limits().stall_timeout);
   }
-  world.pass(time_to_send);
-  EXPECT_TRUE(connection.is_stalled()) << "the small rest holds the whole response in memory";
-  read_all();
-  world.pass(time_to_send);
-  EXPECT_FALSE(connection.is_stalled());
+  EXPECT_FALSE(connection.is_closed());
+  world.pass(world.memory().limits().stall_timeout);
+  EXPECT_TRUE(connection.is_closed());
 }
 
 TEST_F(ConnectionTest, AClientThatStopsReadingItsLastResponseIsDisconnected) {

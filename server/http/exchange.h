@@ -61,15 +61,15 @@ class Exchange {
 
   virtual void respond(int status, const Headers& fields) = 0;
   // Sends a part of the body. It is buffered until the client can receive it.
-  virtual void write(Bytes part) = 0;
+  virtual void write(rpc::Message part) = 0;
   virtual void finish(const Headers& trailers) = 0;
   // Sends a complete response without a body.
   virtual void respond_only(int status, const Headers& fields) = 0;
+  // Drops the unsent rest of the response. The client sees a reset stream or a closed connection.
+  virtual void abort() = 0;
 
   // Returns the number of response bytes that are not sent yet.
   [[nodiscard]] virtual std::size_t unsent() const = 0;
-  // Returns how many sent bytes are still in memory, because the rest of their buffer is unsent.
-  [[nodiscard]] virtual std::size_t retained() const = 0;
   // Returns the counter of unsent bytes that all exchanges of the connection share. Returns null if
   // the connection serves one request at a time.
   [[nodiscard]] virtual std::shared_ptr<rpc::SendBacklog> backlog() const { return nullptr; }

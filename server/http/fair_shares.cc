@@ -117,14 +117,7 @@ void FairShares::set_memory(MeteredConnection& connection, std::size_t bytes) {
   }
 }
 
-// If only the size counted, a few stalled clients would make each larger response fail.
 MeteredConnection& FairShares::choose_connection_to_close() const {
-  for (const auto& [key, client] : clients_) {
-    const auto stalled = std::ranges::find_if(client.connections, &MeteredConnection::is_stalled);
-    if (stalled != client.connections.end()) {
-      return **stalled;
-    }
-  }
   const auto largest =
       std::ranges::max_element(clients_, {}, [](const auto& entry) { return entry.second.memory; });
   return **std::ranges::max_element(largest->second.connections, {}, &MeteredConnection::memory_);

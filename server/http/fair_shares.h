@@ -9,7 +9,7 @@
 // - Writes. If too many of them wait, the busy clients are refused (write_queue.h).
 // - Handshakes. An IP address may begin only a certain number of TLS handshakes per second.
 // - Connections and memory. If all clients together exceed a limit, the client with the largest
-//   part loses a connection. If memory is short, stalled connections are closed first.
+//   part loses a connection.
 #pragma once
 
 #include <cstddef>
@@ -60,8 +60,6 @@ class MeteredConnection {
   virtual void take_turn() = 0;
   // Closes the connection, and calls FairShares::remove().
   virtual void close() = 0;
-  // Returns whether the client has stopped reading a large amount of output.
-  [[nodiscard]] virtual bool is_stalled() const = 0;
 
  private:
   friend class FairShares;

@@ -30,12 +30,10 @@ class FairSharesTest : public ::testing::Test {
       is_closed = true;
       test.shares.remove(*this);
     }
-    [[nodiscard]] bool is_stalled() const override { return stalls; }
 
     FairSharesTest& test;
     Duration turn_takes{100};
     bool sends = false;
-    bool stalls = false;
     bool is_closed = false;
     int turns = 0;
   };
@@ -162,19 +160,6 @@ TEST_F(FairSharesTest, AtTheLimitTheClientWithTheMostMemoryLosesItsLargestConnec
   shares.set_memory(large, 45);
   EXPECT_TRUE(medium.is_closed);
   EXPECT_FALSE(small.is_closed || large.is_closed);
-}
-
-TEST_F(FairSharesTest, AtTheLimitAStalledConnectionIsClosedBeforeALargerOne) {
-  options.max_connection_memory = 100;
-  BusyConnection& healthy = connect("a");
-  BusyConnection& stalled = connect("b");
-  stalled.stalls = true;
-  shares.set_memory(stalled, 30);
-  shares.set_memory(healthy, 70);
-  EXPECT_FALSE(stalled.is_closed);
-  shares.set_memory(healthy, 71);
-  EXPECT_TRUE(stalled.is_closed);
-  EXPECT_FALSE(healthy.is_closed);
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -139,13 +140,13 @@ void GrpcCall::ended() {
   pass_end();
 }
 
-void GrpcCall::put_message(const Bytes& message) {
+void GrpcCall::put_message(rpc::Message message) {
   if (!responded_) {
     responded_ = true;
     exchange_.respond(200, grpc_head());
   }
-  exchange_.write(grpc_prefix(message.size()));
-  exchange_.write(message);
+  exchange_.write(rpc::Message{grpc_prefix(message.bytes.size())});
+  exchange_.write(std::move(message));
 }
 
 void GrpcCall::put_end(const rpc::Status& status) {

@@ -18,7 +18,7 @@ class GrpcCall final : public ServerCall {
   [[nodiscard]] std::size_t buffered() const override { return reader_.buffered(); }
 
  private:
-  void put_message(const Bytes& message) override;
+  void put_message(rpc::Message message) override;
   void put_end(const rpc::Status& status) override;
 
   GrpcReader reader_;

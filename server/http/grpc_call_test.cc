@@ -180,87 +180,102 @@ TEST(GrpcCall, AStreamThatEndsBeforeTheRequestIsResetWithoutAnError) {
   EXPECT_EQ(client.heard(id).error, NGHTTP2_NO_ERROR);
 }
 
-TEST(GrpcCall, AStreamWithTooManyUnsentBytesIsEnded) {
-  HttpOptions options;
-  options.max_stream_bytes = 50'000;
-  World world{options};
-  Http2Client client{world, SIZE_MAX, 20'000};
-  client.reads = false;
-  const auto id = client.call(kWatch, {watch_of("flood", 1000)});
-  client.exchange();
-  EXPECT_TRUE(world.seen.streams.at(0).over());
-  client.reads = true;
-  client.consume();
-  client.exchange();
-  EXPECT_EQ(client.heard(id).status(), "8");
-  EXPECT_LE(client.heard(id).body.size(), 80'000U);
-}
-
-// The service sends the `paced` messages (200 kB) with send_paced(), so they do not count towards
-// the limits. The `flood` messages do.
-TEST(GrpcCall, MessagesSentAfterACheckForRoomAreExemptFromTheLimits) {
-  for (const auto& [more, status] : {std::pair{4, "0"}, std::pair{9, "8"}}) {
-    HttpOptions options;
-    options.max_stream_bytes = 50'000;
-    options.max_client_bytes = 100'000;
-    World world{options};
-    Http2Client client{world, SIZE_MAX, 20'000};
+// The client of one call reads slowly, and its response of 100 kB has a permit.
+class LargeResponseTest : public ::testing::Test {
+ protected:
+  LargeResponseTest() {
     client.reads = false;
-    const auto id = client.call(kWatch, {watch_of("paced", 20)}, {}, false);
     client.exchange();
-    client.say(id, framed(watch_of("flood", more)), false);
+    const rpc::Reply reply = world.seen.held.at(0);
+    reply.send(Bytes::copy_of(std::string(kLarge, 'v')), world.memory().try_acquire(kLarge));
+    reply.finish({});
     client.exchange();
-    client.reads = true;
-    client.consume();
-    client.exchange();
-    EXPECT_EQ(client.heard(id).status(), status);
-    EXPECT_GE(client.heard(id).messages().size(), 24U);
   }
+  // Lets the client receive one window of 4 kB for each of `windows`, within one stall timeout.
+  void read_for_a_while(int windows) {
+    for (int i = 0; i < windows; ++i) {
+      client.consume();
+      client.exchange();
+    }
+    world.pass(world.memory().limits().stall_timeout);
+    client.exchange();
+  }
+  void let_another_response_wait() {
+    world.memory().acquire("other", {kLarge, [] { return false; },
+                                     [this](const rpc::Permit&) { is_other_granted = true; }});
+  }
+
+  bool is_other_granted = false;
+  World world{{}, {.small_bytes = 50'000, .large_memory = kLarge, .connection_bytes = 20'000}};
+  Http2Client client{world, SIZE_MAX, 4000};
+  const std::int32_t large = client.call(kRange, {range_of("hold")});
+};
+
+TEST_F(LargeResponseTest, DelaysNoSmallResponseOfItsConnection) {
+  client.call(kRange, {range_of("hold")});
+  client.exchange();
+  EXPECT_TRUE(world.seen.held.at(1).has_room());
+  EXPECT_LT(client.server().session().memory(), 10'000U);
 }
 
-TEST(GrpcCall, ALargeResponseEndsNoOtherStream) {
-  HttpOptions options;
-  options.max_client_bytes = kLarge / 2;
-  World world{options};
-  Http2Client client{world, SIZE_MAX, 20'000};
-  client.reads = false;
-  const auto large = client.call(kRange, {range_of("big")});
-  client.exchange();
-  EXPECT_GT(client.server().session().backlog()->unsent(), options.max_client_bytes);
-  const auto stream = client.call(kWatch, {watch_of("flood", 1)});
-  client.exchange();
-  client.reads = true;
-  client.consume();
-  client.exchange();
+TEST_F(LargeResponseTest, KeepsItsPermitUntilItsLastByteIsSent) {
+  let_another_response_wait();
+  while (world.seen.held.at(0).unsent_bytes() > 0) {
+    EXPECT_FALSE(is_other_granted);
+    read_for_a_while(3);
+  }
+  EXPECT_TRUE(is_other_granted);
   EXPECT_EQ(client.heard(large).status(), "0");
-  EXPECT_EQ(client.heard(stream).status(), "0");
 }
 
-TEST(GrpcCall, TheUnsentBytesOfAllCallsOfAClientAreLimited) {
-  HttpOptions options;
-  options.max_client_bytes = 100'000;
-  World world{options};
+TEST_F(LargeResponseTest, MayBeReadAsSlowlyAsTheClientLikesUntilAnotherResponseWaits) {
+  for (int i = 0; i < 5; ++i) {
+    read_for_a_while(1);
+  }
+  EXPECT_FALSE(client.heard(large).closed);
+  let_another_response_wait();
+  read_for_a_while(1);
+  EXPECT_EQ(client.heard(large).error, NGHTTP2_INTERNAL_ERROR);
+  EXPECT_TRUE(is_other_granted);
+}
+
+TEST_F(LargeResponseTest, EndsIfItsClientReadsNothing) {
+  read_for_a_while(0);
+  read_for_a_while(0);
+  EXPECT_EQ(client.heard(large).error, NGHTTP2_INTERNAL_ERROR);
+  EXPECT_TRUE(world.memory().try_acquire(kLarge));
+}
+
+TEST_F(LargeResponseTest, WithoutAPermitFailsOnlyItsCall) {
+  const auto careless = client.call(kRange, {range_of("big")});
+  client.exchange();
+  EXPECT_EQ(client.heard(careless).status(), "13");
+  EXPECT_FALSE(client.heard(large).closed);
+}
+
+TEST(GrpcCall, ASenderThatHoldsAViewDoesNotWaitForAStalledClientButAWatchDoes) {
+  World world{{}, {.call_bytes = 10'000}};
   Http2Client client{world, SIZE_MAX, 20'000};
   client.reads = false;
-  const auto first = client.call(kWatch, {watch_of("flood", 7)});
+  const auto backup = client.call(kWatch, {watch_of("paced", 5)});
+  client.call(kWatch, {watch_of("paced", 5)});
   client.exchange();
-  const auto second = client.call(kWatch, {watch_of("flood", 7)});
+  world.seen.streams.at(0).reserve(0, [](const rpc::Permit&) { ADD_FAILURE(); });
+  bool is_watch_resumed = false;
+  world.seen.streams.at(1).when_room([&] { is_watch_resumed = true; });
   client.exchange();
+  world.pass(minutes{1});
+  EXPECT_FALSE(is_watch_resumed);
   client.reads = true;
   client.consume();
   client.exchange();
-  EXPECT_EQ(client.heard(first).messages().size(), 7U);
-  EXPECT_EQ(client.heard(second).status(), "8");
-  EXPECT_THAT(client.heard(second).fields["grpc-message"], ::testing::HasSubstr("this client"));
-  const auto third = client.call(kRange, {range_of("room again")});
   client.exchange();
-  EXPECT_EQ(client.heard(third).status(), "0");
+  EXPECT_EQ(client.heard(backup).status(), "4");
+  EXPECT_TRUE(is_watch_resumed);
 }
 
 TEST(GrpcCall, ConcurrentLargeResponsesWaitForRoomAndAllArrive) {
-  HttpOptions options;
-  options.max_client_bytes = 4 * kLarge;
-  World world{options};
+  World world{{}, {.connection_bytes = 2 * kLarge}};
   Http2Client client{world, SIZE_MAX, 20'000};
   client.reads = false;
   std::vector<std::int32_t> ids;
@@ -280,9 +295,7 @@ TEST(GrpcCall, ConcurrentLargeResponsesWaitForRoomAndAllArrive) {
 }
 
 TEST(GrpcCall, ACallThatIsCancelledWhileItWaitsForRoomReadsNothing) {
-  HttpOptions options;
-  options.max_client_bytes = kLarge;
-  World world{options};
+  World world{{}, {.connection_bytes = kLarge / 2}};
   Http2Client client{world, SIZE_MAX, 20'000};
   client.reads = false;
   const auto first = client.call(kRange, {range_of("big")});

@@ -1,7 +1,6 @@
 #include "server/http/http1_session.h"
 
-#include <array>
-#include <charconv>
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -91,7 +90,7 @@ void Http1Session::CurrentExchange::write_head(int status, const Headers& fields
   // chunks, because only the closed connection then marks the end of the response.
   session.last_ = session.last_ || (session.parser_.has_body() && !received_all) ||
                   !session.parser_.keeps_alive() || (!has_length && !chunked_);
-  std::string& out = session.out_;
+  std::string out;
   out.append("HTTP/1.1 ").append(std::to_string(status)).append(" ");
   out.append(reason_of(status)).append(kEndOfLine);
   for (std::size_t i = 0; i < fields.size(); ++i) {
@@ -106,6 +105,7 @@ void Http1Session::CurrentExchange::write_head(int status, const Headers& fields
     out.append("connection: keep-alive\r\n");
   }
   out.append(kEndOfLine);
+  session.append(out);
   session.owner_.has_output();
 }
 
@@ -120,20 +120,17 @@ void Http1Session::CurrentExchange::respond_only(int status, const Headers& fiel
   finish({});
 }
 
-void Http1Session::CurrentExchange::write(Bytes part) {
+void Http1Session::CurrentExchange::write(rpc::Message part) {
   QUORATE_ASSERT(!finished);
-  if (part.empty() || is_head_) {
+  if (part.bytes.empty() || is_head_) {
     return;
   }
-  std::string& out = session_.out_;
   if (chunked_) {
-    std::array<char, 20> size{};
-    const auto end = std::to_chars(size.data(), size.data() + size.size(), part.size(), 16).ptr;
-    out.append(size.data(), end).append(kEndOfLine);
+    session_.append(fmt::format("{:x}{}", part.bytes.size(), kEndOfLine));
   }
-  out.append(part.text());
+  session_.out_.push(std::move(part));
   if (chunked_) {
-    out.append(kEndOfLine);
+    session_.append(kEndOfLine);
   }
   session_.owner_.has_output();
 }
@@ -142,7 +139,7 @@ void Http1Session::CurrentExchange::finish(const Headers& /*trailers*/) {
   QUORATE_ASSERT(!finished);
   finished = true;
   if (chunked_ && !is_head_) {
-    session_.out_.append("0\r\n\r\n");
+    session_.append("0\r\n\r\n");
   }
   session_.owner_.has_output();
   session_.advance();
@@ -236,7 +233,7 @@ void Http1Session::begin_exchange() {
   current_ = std::make_unique<CurrentExchange>(*this, parser_);
   current_->receiver = context_.router.begin(*current_);
   if (parser_.expects_continue() && !current_->finished) {
-    out_.append("HTTP/1.1 100 Continue\r\n\r\n");
+    append("HTTP/1.1 100 Continue\r\n\r\n");
     owner_.has_output();
   }
 }
@@ -259,7 +256,7 @@ void Http1Session::refuse() {
     lost();
   }
   if (can_respond) {
-    out_.append(plain_answer(parser_.status(), parser_.error(), "connection: close\r\n"));
+    append(plain_answer(parser_.status(), parser_.error(), "connection: close\r\n"));
   }
   has_ended_ = true;
 }
@@ -287,25 +284,19 @@ std::string_view Http1Session::produce() {
       advance();
     }
   }
-  if (sent_ == sending_.size()) {
-    std::exchange(out_, {}).swap(sending_);  // an assignment may keep the old, large buffer
-    sent_ = 0;
-  }
-  const std::string_view piece = std::string_view{sending_}.substr(sent_, kOutputPiece);
-  sent_ += piece.size();
+  std::string(std::min(unsent(), kOutputPiece), '\0').swap(piece_);  // an idle session keeps none
+  out_.read(piece_);
   const CurrentExchange* const sender =
       current_ || finished_.empty() ? current_.get() : finished_.back().get();
-  if (!piece.empty() && sender != nullptr && sender->receiver) {
+  if (!piece_.empty() && sender != nullptr && sender->receiver) {
     sender->receiver->on_sent();
   }
-  return piece;
+  return piece_;
 }
 
-// Counts an unsent response as at most half of the limit. Http2Session::memory() explains why.
 std::size_t Http1Session::memory() const {
   const std::size_t body = current_ && current_->receiver ? current_->receiver->buffered() : 0;
-  return pending_.size() + body +
-         std::min(output_bytes(), context_.options.max_connection_memory / 2);
+  return pending_.size() + body + out_.memory();
 }
 
 void Http1Session::drain() {

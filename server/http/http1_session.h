@@ -27,7 +27,6 @@ class Http1Session final : public Session {
   void receive(std::string_view bytes) override;
   std::string_view produce() override;
   [[nodiscard]] std::size_t memory() const override;
-  [[nodiscard]] std::size_t output_bytes() const override { return out_.size() + sending_.size(); }
   [[nodiscard]] bool is_over() const override { return has_ended_ && unsent() == 0; }
   [[nodiscard]] bool has_read_everything() const override { return read_everything_; }
   void drain() override;
@@ -46,16 +45,14 @@ class Http1Session final : public Session {
     [[nodiscard]] std::string user() const override { return session_.owner_.user(); }
     [[nodiscard]] bool has_trailers() const override { return false; }
     void respond(int status, const Headers& fields) override;
-    void write(Bytes part) override;
+    void write(rpc::Message part) override;
     void finish(const Headers& trailers) override;
     void respond_only(int status, const Headers& fields) override;
+    void abort() override { session_.owner_.on_timeout(); }
     rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) override {
       return session_.owner_.admit_request(bytes, overload);
     }
     [[nodiscard]] std::size_t unsent() const override { return session_.unsent(); }
-    [[nodiscard]] std::size_t retained() const override {
-      return session_.sent_ < session_.sending_.size() ? session_.sent_ : 0;
-    }
 
     std::unique_ptr<Receiver> receiver;
     bool received_all = false;  // the receiver has the whole request
@@ -72,7 +69,8 @@ class Http1Session final : public Session {
     bool chunked_ = false;
   };
 
-  [[nodiscard]] std::size_t unsent() const { return output_bytes() - sent_; }
+  [[nodiscard]] std::size_t unsent() const { return out_.unsent(); }
+  void append(std::string_view text) { out_.push(rpc::Message{Bytes::copy_of(text)}); }
   // Returns whether no request is in progress. The client may still be reading the last response.
   [[nodiscard]] bool is_idle() const { return has_ended_ || (!current_ && parser_.is_between()); }
   void advance();
@@ -91,9 +89,8 @@ class Http1Session final : public Session {
   // receivers report the progress, and one of them may be on the call stack.
   std::vector<std::unique_ptr<CurrentExchange>> finished_;
   std::string pending_;  // received, but not parsed yet
-  std::string out_;
-  std::string sending_;   // the earlier output, which produce() returns in pieces
-  std::size_t sent_ = 0;  // of `sending_`
+  OutputQueue out_{context_.run_in_background};
+  std::string piece_;  // the last result of produce()
   bool advancing_ = false;
   bool last_ = false;  // no further request is served
   bool has_ended_ = false;

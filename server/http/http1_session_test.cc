@@ -364,16 +364,14 @@ TEST(Http1Session, ALargeResponseCountsUntilItsLastPieceIsSent) {
   pb::RangeResponse response;
   response.add_kvs()->set_value(std::string(300'000, 'v'));
   reply.send(rpc::encode(response));
-  world.deliver();
-  EXPECT_GT(reply.unsent_bytes(), 300'000U);
   reply.finish({});
   world.deliver();
-  const std::size_t size = client.session().output_bytes();
+  ASSERT_FALSE(client.session().produce().empty());
+  const std::size_t size = reply.unsent_bytes();
   for (std::size_t sent = 0; sent < size / 2;) {
     sent += client.session().produce().size();
     ASSERT_EQ(reply.unsent_bytes(), size - sent);
-    EXPECT_EQ(reply.retained_bytes(), sent);
-    EXPECT_GE(client.session().memory(), size);
+    EXPECT_GE(client.session().memory(), 400'000U);
   }
   client.collect();
   EXPECT_EQ(reply.unsent_bytes(), 0U);

@@ -93,7 +93,7 @@ Http2Session::Http2Session(SessionContext& context, SessionOwner& owner)
       owner_(owner),
       pings_(context.options.min_ping_interval),
       resets_(context.options.reset_burst, context.options.resets_a_second),
-      backlog_(std::make_shared<rpc::SendBacklog>(context.options.max_client_bytes / 2)),
+      backlog_(std::make_shared<rpc::SendBacklog>(context.responses.connection_bytes)),
       last_received_(context.now()),
       head_alarm_([this](Instant) { owner_.on_timeout(); }),
       keepalive_alarm_([this](Instant now) { check_alive(now); }),
@@ -133,7 +133,6 @@ void Http2Session::lost() {
   while (streams_ != nullptr) {
     remove_stream(*streams_)->lost();
   }
-  backlog_->drop_waiting();
 }
 
 bool Http2Session::is_over() const {
@@ -150,14 +149,7 @@ bool Http2Session::reads_while_full() const {
   return nghttp2_session_get_outbound_queue_size(handle_) < context_.options.max_waiting_frames;
 }
 
-// Returns the memory of requests and unsent responses. A single large response may be exempt from
-// the limits for slow clients. Such responses count as at most half of max_connection_memory,
-// because a legal response could otherwise exceed this limit by itself.
-std::size_t Http2Session::memory() const {
-  const std::size_t unsent = backlog_->unsent();
-  return request_bytes_ + std::min(unsent, backlog_->exempt.counted(unsent) +
-                                               context_.options.max_connection_memory / 2);
-}
+std::size_t Http2Session::memory() const { return request_bytes_ + backlog_->unsent(); }
 
 void Http2Session::receive(std::string_view bytes) {
   if (state_ == Http2State::kBroken || state_ == Http2State::kEnding) {
@@ -181,7 +173,7 @@ std::string_view Http2Session::produce() {
   if (state_ == Http2State::kBroken) {
     return {};
   }
-  backlog_->run_waiting();
+  backlog_->resume_waiting();
   const std::uint8_t* data = nullptr;
   const ssize_t size = nghttp2_session_mem_send(handle_, &data);
   rethrow(state_, Http2State::kBroken);

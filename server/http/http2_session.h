@@ -98,7 +98,6 @@ class Http2Session final : public Session, public CallbackExceptions<Http2Sessio
   std::string_view produce() override;
   [[nodiscard]] bool reads_while_full() const override;
   [[nodiscard]] std::size_t memory() const override;
-  [[nodiscard]] std::size_t output_bytes() const override { return backlog_->unsent(); }
   [[nodiscard]] bool is_over() const override;
   [[nodiscard]] bool has_read_everything() const override { return state_ == Http2State::kGoing; }
   void drain() override;

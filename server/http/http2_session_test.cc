@@ -58,11 +58,10 @@ TEST(Http2Session, AResponseCountsAsMemoryUntilItsLastByteIsSentOrItsCallIsCance
   reply.finish({});
   client.exchange();
   ASSERT_EQ(reply.unsent_bytes(), 1U);
-  EXPECT_EQ(reply.retained_bytes(), 59'999U);
   EXPECT_GT(client.server().session().memory(), 60'000U);
   client.cancel(call);
   client.exchange();
-  EXPECT_EQ(reply.unsent_bytes() + reply.retained_bytes(), 0U);
+  EXPECT_EQ(reply.unsent_bytes(), 0U);
   EXPECT_EQ(client.server().session().memory(), 0U);
 }
 

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <cstring>
 #include <utility>
 #include <vector>
 
@@ -110,9 +109,15 @@ ssize_t read_from_stream(nghttp2_session* /*session*/, std::int32_t /*id*/, std:
 
 }  // namespace
 
+Http2Stream::Http2Stream(Http2Session& session, std::int32_t id)
+    : session_(session), id_(id), queue_(session.context().run_in_background) {
+  request_.reserve(kUsualHead);
+}
+
 Http2Stream::~Http2Stream() {
   session_.count_request(request_bytes_, 0);
-  count_unsent(0);
+  queue_.clear();
+  count_unsent();
 }
 
 // ---- The request
@@ -200,12 +205,8 @@ rpc::RequestTicket Http2Stream::admit_request(std::size_t bytes, rpc::OverloadCl
   return session_.admit_request(bytes, overload);
 }
 
-// The backlog includes the retained bytes of a small response. Otherwise, a client could fill the
-// memory by leaving the last byte of each response unread.
-void Http2Stream::count_unsent(std::size_t now) {
-  unsent_ = now;
-  const std::size_t bytes =
-      now == 0 ? 0 : now + std::min(retained(), session_.context().options.small_response);
+void Http2Stream::count_unsent() {
+  const std::size_t bytes = queue_.memory();
   rpc::SendBacklog& backlog = *session_.backlog();
   backlog.set_unsent(backlog.unsent() + bytes - std::exchange(in_backlog_, bytes));
 }
@@ -232,12 +233,12 @@ void Http2Stream::respond_only(int status, const Headers& fields) {
   submit_head(status, fields, true);
 }
 
-void Http2Stream::write(Bytes part) {
+void Http2Stream::write(rpc::Message part) {
   QUORATE_ASSERT(responded_);
   QUORATE_ASSERT(!finished_);
-  if (!part.empty()) {
-    count_unsent(unsent_ + part.size());
-    queue_.push_back(std::move(part));
+  if (!part.bytes.empty()) {
+    queue_.push(std::move(part));
+    count_unsent();
     resume();
   }
 }
@@ -248,6 +249,16 @@ void Http2Stream::finish(const Headers& trailers) {
   finished_ = true;
   trailers_ = trailers;
   resume();
+}
+
+// After this error code, etcd's clients resume a watch, and do not repeat a write.
+void Http2Stream::abort() {
+  finished_ = true;
+  is_aborted_ = true;
+  queue_.clear();
+  count_unsent();
+  nghttp2_submit_rst_stream(session_.handle(), NGHTTP2_FLAG_NONE, id_, NGHTTP2_INTERNAL_ERROR);
+  session_.has_output();
 }
 
 // Resets the stream of an invalid request, unless the response is already complete.
@@ -269,19 +280,11 @@ void Http2Stream::resume() {
 }
 
 ssize_t Http2Stream::read(std::span<std::uint8_t> into, std::uint32_t& flags) {
-  std::size_t filled = 0;
-  while (!queue_.empty() && filled < into.size()) {
-    const std::string_view left = queue_.front().text().substr(sent_of_first_);
-    const std::size_t part = std::min(left.size(), into.size() - filled);
-    std::memcpy(into.data() + filled, left.data(), part);
-    filled += part;
-    sent_of_first_ += part;
-    if (part == left.size()) {
-      queue_.pop_front();
-      sent_of_first_ = 0;
-    }
+  if (is_aborted_) {
+    return NGHTTP2_ERR_DEFERRED;
   }
-  count_unsent(unsent_ - filled);
+  const std::size_t filled = queue_.read({reinterpret_cast<char*>(into.data()), into.size()});
+  count_unsent();
   if (receiver_) {
     receiver_->on_sent();
   }
@@ -289,7 +292,7 @@ ssize_t Http2Stream::read(std::span<std::uint8_t> into, std::uint32_t& flags) {
     deferred_ = filled == 0;
     return deferred_ ? static_cast<ssize_t>(NGHTTP2_ERR_DEFERRED) : static_cast<ssize_t>(filled);
   }
-  if (queue_.empty()) {
+  if (queue_.unsent() == 0) {
     flags |= NGHTTP2_DATA_FLAG_EOF;
     if (trailers_.size() > 0) {
       flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;

@@ -13,9 +13,8 @@
 
 #include <nghttp2/nghttp2.h>
 
-#include "base/ring.h"
-#include "quorate/bytes.h"
 #include "server/http/exchange.h"
+#include "server/http/output_queue.h"
 
 namespace quorate::http {
 
@@ -48,9 +47,7 @@ class Http2Session;
 
 class Http2Stream final : public Exchange {
  public:
-  Http2Stream(Http2Session& session, std::int32_t id) : session_(session), id_(id) {
-    request_.reserve(kUsualHead);
-  }
+  Http2Stream(Http2Session& session, std::int32_t id);
   ~Http2Stream() override;
 
   // Links of the session's list of streams.
@@ -81,12 +78,12 @@ class Http2Stream final : public Exchange {
   [[nodiscard]] std::string user() const override;
   [[nodiscard]] bool has_trailers() const override { return true; }
   void respond(int status, const Headers& fields) override;
-  void write(Bytes part) override;
+  void write(rpc::Message part) override;
   void finish(const Headers& trailers) override;
   void respond_only(int status, const Headers& fields) override;
+  void abort() override;
   rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) override;
-  [[nodiscard]] std::size_t unsent() const override { return unsent_; }
-  [[nodiscard]] std::size_t retained() const override { return sent_of_first_; }
+  [[nodiscard]] std::size_t unsent() const override { return queue_.unsent(); }
   [[nodiscard]] std::shared_ptr<rpc::SendBacklog> backlog() const override;
 
  private:
@@ -97,7 +94,7 @@ class Http2Stream final : public Exchange {
   void submit_head(int status, const Headers& fields, bool is_all);
   void resume();
   void count_request();
-  void count_unsent(std::size_t now);
+  void count_unsent();
   void refuse_malformed();
 
   Http2Session& session_;
@@ -112,13 +109,12 @@ class Http2Stream final : public Exchange {
   bool headers_too_large_ = false;
   bool responded_ = false;
   bool finished_ = false;
+  bool is_aborted_ = false;
   bool deferred_ = false;       // nghttp2 waits for more data
   bool drops_request_ = false;  // the response is complete; received data is dropped
   std::size_t dropped_ = 0;
 
-  Ring<Bytes> queue_;
-  std::size_t sent_of_first_ = 0;
-  std::size_t unsent_ = 0;
+  OutputQueue queue_;
   std::size_t in_backlog_ = 0;  // the part of this stream in the backlog of the session
 };
 

@@ -71,7 +71,7 @@ void show_page(Exchange& exchange, const HttpOptions& options, const rpc::Page& 
   fields.add("content-length", std::to_string(page.body.size()));
   exchange.respond(page.status, fields);
   if (exchange.request().get(":method") != "HEAD") {
-    exchange.write(Bytes::copy_of(page.body));
+    exchange.write(rpc::Message{Bytes::copy_of(page.body)});
   }
   exchange.finish({});
 }
@@ -87,25 +87,21 @@ class OpenPage final : public Receiver, private rpc::ReplyReceiver {
       : call_context_(call_context), exchange_(exchange) {
     channel_->receiver = this;
   }
-  ~OpenPage() override { end(); }
+  ~OpenPage() override { channel_->end(); }
 
   [[nodiscard]] rpc::Reply reply(rpc::RequestTicket ticket) const {
     return {channel_, call_context_.mailbox, std::move(ticket)};
   }
   void received(std::string_view /*bytes*/) override {}
   void ended() override {}
-  void lost() override { end(); }
+  void lost() override { channel_->end(); }
 
  private:
   void on_reply(rpc::ReplyPart part) override {
     const auto* page = std::get_if<rpc::Page>(&part);
     QUORATE_ASSERT(page != nullptr);
-    end();
+    channel_->end();
     show_page(exchange_, call_context_.options, *page, {});
-  }
-  void end() {
-    channel_->receiver = nullptr;
-    channel_->over.store(true, std::memory_order_relaxed);
   }
 
   const CallContext& call_context_;

@@ -42,7 +42,7 @@ rpc::ReplyPart encode_request(std::string_view json, const Route& route,
   if (encoded.size() > options.max_message_bytes) {
     return larger_than(options.max_message_bytes);
   }
-  return encoded;
+  return rpc::Message{std::move(encoded)};
 }
 
 // Returns the line that reports an error at the end of a stream.
@@ -59,8 +59,8 @@ std::string stream_error_json(int web_status, const rpc::Status& status) {
 constexpr std::size_t kLong = std::size_t{16} << 10U;
 
 std::size_t message_size(const rpc::ReplyPart& part) {
-  const Bytes* const message = rpc::message_in(part);
-  return message != nullptr ? message->size() : 0;
+  const auto* const message = std::get_if<rpc::Message>(&part);
+  return message != nullptr ? message->bytes.size() : 0;
 }
 
 Bytes json_of(const Bytes& message, const google::protobuf::Message& form) {
@@ -80,15 +80,14 @@ class GatewayCall::LongRequest final : private rpc::ReplyReceiver {
                                result = result_, ticket = std::move(ticket)] {
       if (!result->over.load(std::memory_order_relaxed)) {
         rpc::ReplyPart parsed = encode_request(text, route, context.options);
-        result->add_waiting(message_size(parsed));
+        if (const auto* message = std::get_if<rpc::Message>(&parsed)) {
+          result->add_waiting(*message);
+        }
         context.mailbox->put({result, std::move(parsed)});
       }
     });
   }
-  ~LongRequest() override {
-    result_->receiver = nullptr;
-    result_->over.store(true, std::memory_order_relaxed);
-  }
+  ~LongRequest() override { result_->end(); }
 
  private:
   void on_reply(rpc::ReplyPart parsed) override {
@@ -106,23 +105,22 @@ class GatewayCall::ConversionQueue final : private rpc::ReplyReceiver {
  public:
   explicit ConversionQueue(GatewayCall& call) : call_(call) { results_->receiver = this; }
   ~ConversionQueue() override {
-    results_->receiver = nullptr;
-    results_->over.store(true, std::memory_order_relaxed);
+    results_->end();
     while (!parts_.empty()) {
       pop();
     }
   }
 
   void push(rpc::ReplyPart part) {
-    if (std::holds_alternative<Bytes>(part)) {
-      if (unpaced_bytes_ >= call_.call_context_.options.max_stream_bytes) {
+    if (const auto* message = std::get_if<rpc::Message>(&part)) {
+      if (small_bytes_ >= call_.call_context_.options.max_connection_memory / 4) {
         call_.fail({rpc::Code::kResourceExhausted,
                     "too many responses wait for their conversion to JSON; use gRPC"});
         return;
       }
-      unpaced_bytes_ += message_size(part);
+      small_bytes_ += message->permit ? 0 : message->bytes.size();
+      call_.channel().add_waiting(*message);
     }
-    call_.channel().add_waiting(message_size(part));
     parts_.push_back(std::move(part));
     if (parts_.size() == 1) {
       pass_parts();
@@ -133,8 +131,10 @@ class GatewayCall::ConversionQueue final : private rpc::ReplyReceiver {
   rpc::ReplyPart pop() {
     rpc::ReplyPart part = std::move(parts_.front());
     parts_.pop_front();
-    unpaced_bytes_ -= std::holds_alternative<Bytes>(part) ? message_size(part) : 0;
-    call_.channel().remove_waiting(message_size(part));
+    if (const auto* message = std::get_if<rpc::Message>(&part)) {
+      small_bytes_ -= message->permit ? 0 : message->bytes.size();
+      call_.channel().remove_waiting(*message);
+    }
     return part;
   }
 
@@ -148,16 +148,16 @@ class GatewayCall::ConversionQueue final : private rpc::ReplyReceiver {
       return;
     }
     call_.call_context_.run_in_background([reply = call_.reply().with_channel(results_),
-                                           message = *rpc::message_in(parts_.front()),
+                                           message = std::get<rpc::Message>(parts_.front()),
                                            form = call_.route_.response] {
       if (!reply.over()) {
-        reply.send(json_of(message, *form));
+        reply.send(json_of(message.bytes, *form));
       }
     });
   }
 
   void on_reply(rpc::ReplyPart text) override {
-    call_.converted_ = std::get<Bytes>(std::move(text));
+    call_.converted_ = std::get<rpc::Message>(std::move(text)).bytes;
     call_.ServerCall::on_reply(pop());
     call_.converted_.reset();
     pass_parts();
@@ -166,7 +166,7 @@ class GatewayCall::ConversionQueue final : private rpc::ReplyReceiver {
   GatewayCall& call_;
   const std::shared_ptr<rpc::ReplyChannel> results_ = std::make_shared<rpc::ReplyChannel>();
   std::deque<rpc::ReplyPart> parts_;
-  std::size_t unpaced_bytes_ = 0;  // of messages whose sender has not checked for room
+  std::size_t small_bytes_ = 0;  // of the messages without a permit
 };
 
 int web_status_of(rpc::Code code) { return kWebStatuses.at(static_cast<std::size_t>(code)); }
@@ -259,8 +259,8 @@ void GatewayCall::parse_object(std::string text) {
 }
 
 void GatewayCall::pass_parsed(const rpc::ReplyPart& parsed) {
-  if (const Bytes* const message = rpc::message_in(parsed)) {
-    pass_message(message->text());
+  if (const auto* message = std::get_if<rpc::Message>(&parsed)) {
+    pass_message(message->bytes.text());
   } else {
     refuse(std::get<rpc::Status>(parsed));
   }
@@ -294,38 +294,42 @@ void GatewayCall::on_reply(rpc::ReplyPart part) {
   }
 }
 
-void GatewayCall::put_message(const Bytes& message) {
-  const Bytes json = converted_ ? *converted_ : json_of(message, *route_.response);
+void GatewayCall::put_message(rpc::Message message) {
+  const Bytes json = converted_ ? *converted_ : json_of(message.bytes, *route_.response);
+  if (message.permit && json.size() > message.bytes.size()) {
+    message.permit->resize(message.permit->bytes() + json.size() - message.bytes.size());
+  }
   if (!method_.server_streams) {
-    result_ = json;
+    result_ = rpc::Message{json, std::move(message.permit)};
     return;
   }
   if (!std::exchange(responded_, true)) {
     exchange_.respond(200, head());
   }
-  exchange_.write(Bytes::copy_of(fmt::format("{{\"result\":{}}}\n", json.text())));
+  exchange_.write(rpc::Message{Bytes::copy_of(fmt::format("{{\"result\":{}}}\n", json.text())),
+                               std::move(message.permit)});
 }
 
 void GatewayCall::put_end(const rpc::Status& status) {
   const int web_status = web_status_of(status.code);
-  Bytes result = std::move(result_);  // the call lives on until its client has read an error
+  rpc::Message result = std::move(result_);  // the call lives on until its client has read an error
   if (responded_) {
     if (!status.ok()) {
-      exchange_.write(Bytes::copy_of(stream_error_json(web_status, status)));
+      exchange_.write(rpc::Message{Bytes::copy_of(stream_error_json(web_status, status))});
     }
     exchange_.finish({});
   } else if (status.ok()) {
     answer(200, std::move(result));
   } else if (method_.server_streams && !is_refused_) {
-    answer(web_status, Bytes::copy_of(stream_error_json(web_status, status)));
+    answer(web_status, rpc::Message{Bytes::copy_of(stream_error_json(web_status, status))});
   } else {
-    answer(web_status, Bytes::copy_of(error_json(status)));
+    answer(web_status, rpc::Message{Bytes::copy_of(error_json(status))});
   }
 }
 
-void GatewayCall::answer(int web_status, Bytes body) {
+void GatewayCall::answer(int web_status, rpc::Message body) {
   Headers fields = head();
-  fields.add("content-length", std::to_string(body.size()));
+  fields.add("content-length", std::to_string(body.bytes.size()));
   exchange_.respond(web_status, fields);
   exchange_.write(std::move(body));
   exchange_.finish({});

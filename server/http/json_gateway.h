@@ -62,7 +62,7 @@ class GatewayCall final : public ServerCall {
   class ConversionQueue;
 
   void on_reply(rpc::ReplyPart part) override;
-  void put_message(const Bytes& message) override;
+  void put_message(rpc::Message message) override;
   void put_end(const rpc::Status& status) override;
 
   void take_objects();
@@ -70,12 +70,12 @@ class GatewayCall final : public ServerCall {
   void pass_parsed(const rpc::ReplyPart& parsed);
   [[nodiscard]] bool awaits_object() const { return lacks_message() && !long_request_; }
   void refuse(const rpc::Status& status);
-  void answer(int web_status, Bytes body);
+  void answer(int web_status, rpc::Message body);
   [[nodiscard]] Headers head() const;
 
   const Route& route_;
   JsonSplitter splitter_;
-  Bytes result_;  // the response of a method without a server stream
+  rpc::Message result_;  // the response of a method without a server stream
   std::unique_ptr<ConversionQueue> conversions_;  // null until the first long message
   std::optional<Bytes> converted_;  // the JSON text for the next put_message(), if it is known
   std::unique_ptr<LongRequest> long_request_;

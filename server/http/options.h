@@ -19,7 +19,8 @@ struct HttpOptions {
   // The maximum number of connections to ports that serve only web pages. This limit is separate,
   // so that clients cannot block health checks.
   std::size_t max_page_connections = 256;
-  // The maximum memory that all connections together use for running requests and unsent responses.
+  // The maximum memory that all connections together use for running requests and small unsent
+  // responses. Large ones have permits instead (server/grpc/response_memory.h).
   std::size_t max_connection_memory = std::size_t{1} << 30U;
   // The number of TLS handshakes that one IP address may begin per second.
   std::uint64_t handshakes_a_second = 500;
@@ -73,19 +74,6 @@ struct HttpOptions {
   // memory.
   std::size_t max_json_answer_bytes = std::size_t{64} << 20U;
 
-  // ---- Slow clients
-  //
-  // If a stream has this many unsent bytes, its next message ends the call.
-  std::size_t max_stream_bytes = std::size_t{16} << 20U;
-  // If all streams of a connection together have this many unsent bytes, the next message ends its
-  // call.
-  std::size_t max_client_bytes = std::size_t{64} << 20U;
-  // The services reserve memory for larger responses, and the port limits the smaller ones.
-  std::size_t small_response = std::size_t{4} << 20U;
-  // A connection is stalled if it sends less than a fifteenth of a large output in this time. The
-  // services wait 30 s for a tenth, which is the same rate. The port's time is shorter, so that it
-  // can already close a stalled connection when the services send the next large response.
-  Duration time_to_send = std::chrono::seconds{20};
   // If this many HTTP/2 frames without a body are unsent, the server stops reading from the
   // connection.
   std::size_t max_waiting_frames = 10'000;

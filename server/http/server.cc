@@ -19,8 +19,13 @@ constexpr std::size_t kMinRoom = 1024;
 // The mailbox for tasks from other actors. Replies share it, so it may outlive the server.
 class Server::Mailbox final : public rpc::ReplyMailbox {
  public:
+  using ReplyMailbox::ReplyMailbox;
+
   void put(rpc::ReplyTask task) override {
     const MutexLock lock{mutex_};
+    if (is_closed_) {
+      return;
+    }
     tasks_.push_back(std::move(task));
     if (tasks_.size() == 1 && actor_ != nullptr) {
       actor_->wake();
@@ -34,11 +39,19 @@ class Server::Mailbox final : public rpc::ReplyMailbox {
     const MutexLock lock{mutex_};
     actor_ = actor;
   }
+  // Drops the tasks, also later ones. They may refer to this mailbox, and would keep it alive.
+  void close() {
+    std::vector<rpc::ReplyTask> dropped;
+    const MutexLock lock{mutex_};
+    is_closed_ = true;
+    tasks_.swap(dropped);
+  }
 
  private:
   Mutex mutex_;
   std::vector<rpc::ReplyTask> tasks_ QUORATE_GUARDED_BY(mutex_);
   env::Actor* actor_ QUORATE_GUARDED_BY(mutex_) = nullptr;
+  bool is_closed_ QUORATE_GUARDED_BY(mutex_) = false;
 };
 
 Server::Server(env::Env& env, HttpOptions options, const rpc::Router& router,
@@ -48,7 +61,7 @@ Server::Server(env::Env& env, HttpOptions options, const rpc::Router& router,
       gateway_(router),
       listen_addresses_(std::move(listen_addresses)),
       listening_(std::move(listening)),
-      mailbox_(std::make_shared<Mailbox>()),
+      mailbox_(std::make_shared<Mailbox>(router.response_memory())),
       call_context_{options_, wheel_, [this] { return env_.now(); }, mailbox_,
                     [this](std::function<void()> work) { json_worker_.run(std::move(work)); }},
       drain_alarm_([this](Instant) { close_all(); }),
@@ -58,7 +71,8 @@ Server::Server(env::Env& env, HttpOptions options, const rpc::Router& router,
         router, gateway_, call_context_, listen_address.serves,
         listen_address.uses_tls() && !listen_address.permits_plain_text));
     session_contexts_.push_back(std::make_unique<SessionContext>(
-        SessionContext{options_, *routers_.back(), wheel_, call_context_.now}));
+        SessionContext{options_, *routers_.back(), wheel_, call_context_.now,
+                       router.response_memory()->limits(), call_context_.run_in_background}));
   }
   actor_ = env_.start_actor("http", [this] { work(); });
   mailbox_->set_actor(actor_.get());
@@ -66,7 +80,7 @@ Server::Server(env::Env& env, HttpOptions options, const rpc::Router& router,
 }
 
 Server::~Server() {
-  mailbox_->set_actor(nullptr);
+  mailbox_->close();
   actor_->end([this] {
     listeners_.clear();
     close_all();

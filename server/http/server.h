@@ -91,7 +91,7 @@ class Server final : private ConnectionOwner {
   Mutex mutex_;
   std::optional<std::function<void()>> drain_request_ QUORATE_GUARDED_BY(mutex_);
 
-  env::Worker json_worker_;            // converts long requests and answers
+  env::Worker json_worker_;            // converts long messages, and frees large ones
   std::unique_ptr<env::Actor> actor_;  // declared last, so that it ends before the other members
 };
 

@@ -1,6 +1,5 @@
 #include "server/http/server_call.h"
 
-#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -22,7 +21,9 @@ ServerCall::ServerCall(const CallContext& call_context, Exchange& exchange,
         fail({rpc::Code::kDeadlineExceeded, "the client did not complete its request in time"});
       }) {
   channel_->receiver = this;
+  channel_->method = method.path;
   channel_->backlog = exchange.backlog();
+  channel_->room = call_context.mailbox->memory().limits().call_bytes;
   channel_->max_message_bytes = call_context.options.max_answer_bytes;
   call_context_.wheel.set(deadline_alarm_, timeout ? call_context.now() + *timeout : kNever);
   rpc::MethodCounts::add(method.counts->started, 1);
@@ -33,8 +34,7 @@ ServerCall::ServerCall(const CallContext& call_context, Exchange& exchange,
 
 ServerCall::~ServerCall() {
   end(rpc::Code::kCancelled);
-  channel_->unsent.store(0, std::memory_order_relaxed);
-  channel_->retained.store(0, std::memory_order_relaxed);
+  channel_->set_unsent(0);
 }
 
 void ServerCall::begin() {
@@ -101,10 +101,8 @@ void ServerCall::lost() { end(rpc::Code::kCancelled); }
 // ---- To the client
 
 void ServerCall::on_reply(rpc::ReplyPart part) {
-  if (const Bytes* message = std::get_if<Bytes>(&part)) {
-    send(*message);
-  } else if (const auto* paced = std::get_if<rpc::PacedMessage>(&part)) {
-    send_exempt(paced->message);
+  if (auto* message = std::get_if<rpc::Message>(&part)) {
+    send_message(std::move(*message));
   } else if (const auto* status = std::get_if<rpc::Status>(&part)) {
     finish(*status);
   } else {
@@ -112,63 +110,31 @@ void ServerCall::on_reply(rpc::ReplyPart part) {
   }
 }
 
-std::optional<std::string> ServerCall::exceeded_limit() const {
-  const HttpOptions& options = call_context_.options;
-  if (exempt_.counted(exchange_.unsent()) >= options.max_stream_bytes) {
-    return fmt::format("{} bytes are unsent for this call", options.max_stream_bytes);
-  }
-  const rpc::SendBacklog* backlog = channel_->backlog.get();
-  if (backlog != nullptr &&
-      backlog->exempt.counted(backlog->unsent()) >= options.max_client_bytes) {
-    return fmt::format("{} bytes are unsent for this client", options.max_client_bytes);
-  }
-  return std::nullopt;
-}
-
-// The response of a call without a stream is always sent, because it may report a write that was
-// done. Services check Reply::has_room() before they create a large response.
-void ServerCall::send(const Bytes& message) {
+void ServerCall::send_message(rpc::Message message) {
   if (has_ended_) {
     return;
   }
   QUORATE_ASSERT(method_.server_streams || sent_ == 0,
                  fmt::format("{} must send only one response", method_.path));
-  if (!method_.server_streams) {
-    send_exempt(message);
-    return;
-  }
-  if (const auto bound = exceeded_limit()) {
-    fail({rpc::Code::kResourceExhausted,
-          fmt::format("more than {}; read faster or request less data", *bound)});
-    return;
-  }
-  send_unchecked(message);
-}
-
-void ServerCall::send_exempt(const Bytes& message) {
-  const std::size_t before = exchange_.unsent();
-  send_unchecked(message);
-  const std::size_t added = std::max(exchange_.unsent(), before) - before;
-  exempt_.add(added);
-  if (channel_->backlog) {
-    channel_->backlog->exempt.add(added);
-  }
-}
-
-void ServerCall::send_unchecked(const Bytes& message) {
-  if (has_ended_) {
-    return;
-  }
-  if (message.size() > channel_->max_message_bytes) {
+  const std::size_t size = message.bytes.size();
+  if (size > channel_->max_message_bytes) {
     fail(rpc::answer_too_large(channel_->max_message_bytes));
+    return;
+  }
+  if (message.permit) {
+    channel_->begin_sending(message.permit);
+  } else if (call_context_.mailbox->memory().needs_permit(size)) {
+    fail(
+        {rpc::Code::kInternal,
+         fmt::format("{} has reserved no memory for a response of {} bytes; please report this bug",
+                     method_.path, size)});
     return;
   }
   ++sent_;
   rpc::MethodCounts::add(method_.counts->messages_sent, 1);
-  rpc::MethodCounts::add(method_.counts->bytes_sent, message.size());
-  put_message(message);
-  // The JSON gateway keeps the response of a call without a stream until finish().
-  channel_->unsent.store(std::max(exchange_.unsent(), message.size()), std::memory_order_relaxed);
+  rpc::MethodCounts::add(method_.counts->bytes_sent, size);
+  put_message(std::move(message));
+  on_sent();
 }
 
 void ServerCall::finish(const rpc::Status& status) {
@@ -199,11 +165,31 @@ void ServerCall::fail(const rpc::Status& status) {
   put_end(status);
 }
 
+// The senders must not write during this function, so an empty task resumes them later.
 void ServerCall::on_sent() {
-  const std::size_t unsent = exchange_.unsent();
-  exempt_.limit_to(unsent);
-  channel_->unsent.store(unsent, std::memory_order_relaxed);
-  channel_->retained.store(exchange_.retained(), std::memory_order_relaxed);
+  if (channel_->set_unsent(exchange_.unsent())) {
+    call_context_.mailbox->put({channel_, [] {}});
+  }
+}
+
+void ServerCall::set_stall_timer() {
+  const Duration timeout = call_context_.mailbox->memory().limits().stall_timeout;
+  call_context_.wheel.set(stall_timer_, call_context_.now() + timeout);
+}
+
+// Also runs after the end of the call, while the connection still sends its messages.
+void ServerCall::check_progress() {
+  on_sent();
+  const auto progress = channel_->check_progress();
+  if (progress == rpc::ReplyChannel::Progress::kReading) {
+    set_stall_timer();
+  } else if (progress == rpc::ReplyChannel::Progress::kStalled) {
+    fail(rpc::stalled_client());
+    // The error waits behind the unsent messages. A large one must not keep its memory until then.
+    if (channel_->is_sending_large_message()) {
+      exchange_.abort();
+    }
+  }
 }
 
 void ServerCall::on_end(std::function<void(rpc::Code)> callback) {
@@ -230,8 +216,7 @@ void ServerCall::end(rpc::Code code) {
       }
     }
   }
-  channel_->receiver = nullptr;
-  channel_->over.store(true, std::memory_order_relaxed);
+  channel_->end();
   ticket_.reset();
   deadline_alarm_.cancel();
   request_timer_.cancel();

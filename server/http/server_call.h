@@ -1,5 +1,5 @@
 // ServerCall: the common part of gRPC and JSON calls: the handler, the deadline, replies from other
-// actors, and the limits for slow clients.
+// actors, and the end of a stalled call.
 #pragma once
 
 #include <cstddef>
@@ -21,8 +21,7 @@ struct CallContext {
   env::TimerWheel& wheel;
   std::function<Instant()> now;
   std::shared_ptr<rpc::ReplyMailbox> mailbox;
-  // Runs long work on another actor. If empty, calls do such work themselves.
-  std::function<void(std::function<void()>)> run_in_background = {};
+  RunInBackground run_in_background = {};
 };
 
 class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver {
@@ -37,7 +36,7 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   [[nodiscard]] const rpc::Metadata& metadata() const override { return metadata_; }
   [[nodiscard]] std::string peer() const override { return exchange_.peer(); }
   [[nodiscard]] rpc::Reply reply() override { return {channel_, call_context_.mailbox, ticket_}; }
-  void send(const Bytes& message) final;
+  void send(const Bytes& message) final { send_message(rpc::Message{message}); }
   void finish(const rpc::Status& status) final;
   void on_end(std::function<void(rpc::Code)> callback) final;
 
@@ -72,7 +71,7 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   [[nodiscard]] rpc::ReplyChannel& channel() { return *channel_; }
 
   // These functions write the response in the format of the derived class.
-  virtual void put_message(const Bytes& message) = 0;
+  virtual void put_message(rpc::Message message) = 0;
   virtual void put_end(const rpc::Status& status) = 0;
 
   const CallContext& call_context_;
@@ -80,13 +79,9 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   const rpc::Method& method_;
 
  private:
-  // Sends a message without checking the limits for slow clients.
-  void send_unchecked(const Bytes& message);
-  // Sends a message that does not count towards the limits for slow clients.
-  void send_exempt(const Bytes& message);
-  // Returns a description of the limit if too many bytes are unsent to send another message, and
-  // otherwise nullopt.
-  [[nodiscard]] std::optional<std::string> exceeded_limit() const;
+  void send_message(rpc::Message message);
+  void set_stall_timer() final;
+  void check_progress();
   void end(rpc::Code code);
 
   rpc::Metadata metadata_;
@@ -96,9 +91,9 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   std::unique_ptr<rpc::Handler> handler_;
   env::CallbackTimer deadline_alarm_;
   env::CallbackTimer request_timer_;
+  env::CallbackTimer stall_timer_{[this](Instant) { check_progress(); }};
   std::size_t delivered_messages_ = 0;
   std::size_t sent_ = 0;
-  rpc::ExemptBytes exempt_;
   bool has_ended_ = false;
   std::function<void(rpc::Code)> on_end_;
 };

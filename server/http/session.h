@@ -14,6 +14,7 @@
 #include "quorate/time.h"
 #include "server/http/exchange.h"
 #include "server/http/options.h"
+#include "server/http/output_queue.h"
 
 namespace quorate::http {
 
@@ -25,6 +26,8 @@ struct SessionContext {
   HttpRouter& router;
   env::TimerWheel& wheel;
   std::function<Instant()> now;
+  const rpc::ResponseLimits& responses;
+  RunInBackground run_in_background = {};
 };
 
 // The connection of a session. The session calls these functions.
@@ -69,10 +72,8 @@ class Session {
   // Returns whether the connection should continue to read although too much output is unsent. The
   // session must then itself limit the output that the new input causes.
   [[nodiscard]] virtual bool reads_while_full() const { return false; }
-  // Returns the approximate memory of the running requests and the unsent responses.
+  // Returns the approximate memory of the running requests and the small unsent responses.
   [[nodiscard]] virtual std::size_t memory() const = 0;
-  // Returns the approximate size of the responses that are not completely sent.
-  [[nodiscard]] virtual std::size_t output_bytes() const = 0;
   // Returns whether the session has ended. The connection closes when all output is sent.
   [[nodiscard]] virtual bool is_over() const = 0;
   // Returns whether the session has read everything that the client sent. If not, closing the

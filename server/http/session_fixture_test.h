@@ -65,8 +65,7 @@ class EchoStream final
   Seen& seen_;
 };
 
-// Sends `start_revision` events of 10 kB without a pause. For the key `paced`, it uses
-// send_paced(), like a service that has checked has_room().
+// Sends `start_revision` events of 10 kB without a pause. For the key `paced`, the call stays open.
 class EventStream final : public rpc::StreamHandler<pb::WatchRequest, pb::WatchResponse> {
  public:
   EventStream(rpc::Call& call, Seen& seen) : StreamHandler(call) {
@@ -75,11 +74,7 @@ class EventStream final : public rpc::StreamHandler<pb::WatchRequest, pb::WatchR
   void on_request(const pb::WatchRequest& request) override {
     const bool paced = request.create_request().key() == "paced";
     for (std::int64_t left = request.create_request().start_revision(); left > 0; --left) {
-      if (paced) {
-        call().reply().send_paced(rpc::encode(event(left)));
-      } else {
-        send(event(left));
-      }
+      send(event(left));
     }
     if (!paced) {
       call().finish({});
@@ -98,6 +93,7 @@ class EventStream final : public rpc::StreamHandler<pb::WatchRequest, pb::WatchR
 // A mailbox that keeps its tasks until the test calls deliver().
 class Postbox final : public rpc::ReplyMailbox {
  public:
+  using ReplyMailbox::ReplyMailbox;
   void put(rpc::ReplyTask task) override { tasks_.push_back(std::move(task)); }
   void deliver() {
     for (rpc::ReplyTask& task : std::exchange(tasks_, {})) {
@@ -112,7 +108,9 @@ class Postbox final : public rpc::ReplyMailbox {
 // Everything that a session needs, without an actor: options, timers, a clock and the service.
 class World {
  public:
-  explicit World(HttpOptions options = {}) : options_(std::move(options)) {}
+  explicit World(HttpOptions options = {}, const rpc::ResponseLimits& limits = {})
+      : options_(std::move(options)),
+        mailbox_(std::make_shared<Postbox>(std::make_shared<rpc::ResponseMemory>(limits))) {}
 
   Seen seen;
 
@@ -128,6 +126,7 @@ class World {
     };
   }
   void deliver() { mailbox_->deliver(); }
+  [[nodiscard]] rpc::ResponseMemory& memory() { return mailbox_->memory(); }
   [[nodiscard]] SessionContext& context() { return context_; }
   [[nodiscard]] const HttpOptions& options() const { return options_; }
   [[nodiscard]] const rpc::Router& router() const { return router_; }
@@ -186,11 +185,11 @@ class World {
   Instant now_ = instant(1'000'000'000);
   rpc::Router router_;
   Gateway gateway_{fill()};
-  std::shared_ptr<Postbox> mailbox_ = std::make_shared<Postbox>();
+  std::shared_ptr<Postbox> mailbox_;
   CallContext call_context_{options_, wheel_, [this] { return now_; }, mailbox_};
   HttpRouter router_for_http_{router_, gateway_, call_context_, HttpRouter::Serves::kEverything,
                               false};
-  SessionContext context_{options_, router_for_http_, wheel_, call_context_.now};
+  SessionContext context_{options_, router_for_http_, wheel_, call_context_.now, memory().limits()};
 };
 
 // The client's side of a connection. give() passes bytes to the session in pieces of at most

@@ -122,7 +122,7 @@ class LockWaiterCall : public rpc::StreamHandler<Request, Response> {
           Response response;
           context.fill(*response.mutable_header(), revision);
           fill(response, waiter);
-          answer(response);
+          answer.send_when_permitted(response);
         });
     waiter_->enter();
   }

@@ -146,6 +146,7 @@ void SpaceMonitor::update_own_limit(const DiskSpace& disk, std::uint64_t used) {
 
 void SpaceMonitor::update_own_index_limit(const StoredSpace& stored) {
   const std::uint64_t index_bytes = stored.index_memory;
+  settings_.responses->set_index_bytes(index_bytes);
   own_limit_->index_growth =
       index_limit(settings_.index_share, index_bytes, stored.index_growth, stored.is_index_full());
   // The warning begins at 80% and ends at 70%, so that it is not repeated every second.

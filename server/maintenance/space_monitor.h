@@ -15,11 +15,13 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <vector>
 
 #include "env/executor.h"
 #include "server/cluster/backend.h"
+#include "server/grpc/response_memory.h"
 #include "server/maintenance/compaction.h"
 #include "server/maintenance/space_rules.h"
 
@@ -41,6 +43,8 @@ class SpaceMonitor {
     std::uint64_t index_share = UINT64_MAX;
     // Called when the index nears its share, and when it has shrunk again.
     std::function<void(bool is_low, std::uint64_t index_bytes)> on_low_memory = nullptr;
+    // Learns the size of the index, which limits the largest response.
+    std::shared_ptr<rpc::ResponseMemory> responses = std::make_shared<rpc::ResponseMemory>();
   };
 
   // Requires: `loop`, `backend` and `defragmenter` outlive this object.

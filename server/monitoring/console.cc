@@ -435,7 +435,7 @@ void Console::collect_reports(const std::shared_ptr<PendingOverview>& pending) {
     response.set_term(backend.term().value());
     *response.mutable_leader_changes() = backend.stats().leaders().explained(loop_.now());
     add_member_problems(response);
-    pending->answer(response);
+    pending->answer.send_when_permitted(response);
   };
   // Counts one extra report, which the count_report() after the loop subtracts. So the client gets
   // an answer even if the list of members is empty, as it can be just after a join.

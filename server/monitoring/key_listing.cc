@@ -108,23 +108,18 @@ void respond_to_reader(ServiceContext& context, rpc::Call& call, const Request& 
   if (!identity) {
     return;
   }
-  read_store_as(context, Freshness::kLocal, identity,
-                [&context, request, range_end, answer, fill](
-                    const rpc::Status& read, const ClientIdentity& now, kv::Store* store) {
-                  if (!read.ok()) {
-                    answer(read);
-                    return;
-                  }
-                  const auto refusal = store->auth().check_access(
-                      now.caller(), {request.key(), range_end}, kv::PermissionKind::kRead);
-                  if (refusal != kv::StoreRefusal::kNone) {
-                    answer(status_of(refusal));
-                    return;
-                  }
-                  Response response;
-                  fill(response, store->keys(), context.settings.listings, request);
-                  answer(response);
-                });
+  read_store_to_respond(context, Freshness::kLocal, identity, answer.untyped(),
+                        [&context, request, range_end, fill](
+                            kv::Store& store, const ClientIdentity& now) -> PlanOrError {
+                          const auto refusal = store.auth().check_access(
+                              now.caller(), {request.key(), range_end}, kv::PermissionKind::kRead);
+                          if (refusal != kv::StoreRefusal::kNone) {
+                            return status_of(refusal);
+                          }
+                          Response response;
+                          fill(response, store.keys(), context.settings.listings, request);
+                          return plan_of(std::move(response));
+                        });
 }
 
 void list_keys(ServiceContext& context, rpc::Call& call, const ListKeysRequest& message,

@@ -187,7 +187,7 @@ void answer_usage(const UsageCall& call, const kv::StoreView& view) {
   if (is_cancelled()) {
     call.answer(status_of(fault::kStopped));
   } else if (response) {
-    call.answer(*response);
+    call.answer.send_when_permitted(*response);
   } else {
     call.answer(call.context.backend.report_store_failure(response.error()));
   }

@@ -1,8 +1,7 @@
 // LongReads: an actor that finishes the responses that are too large for the applier.
 //
-// The index shows the size of a response before any value is read. If the large responses that
-// clients are still receiving leave no room for it, the read waits (response_memory.h). Small
-// responses, such as counts and pages, do not wait for memory.
+// The index shows the size of a response before any value is read. A large response then waits for
+// its permit (server/grpc/response_memory.h). Small ones, such as counts and pages, do not.
 //
 // The applier also passes on short reads whose values are not cached. They spend their time waiting
 // for the disk, so a pool of threads answers several of them at a time, beside the long ones.
@@ -28,6 +27,7 @@ struct LongRead {
   // Executes the request again. Null if it has changed the store, so that it must be answered.
   std::function<void()> repeat = nullptr;
   std::function<void()> on_read = [] {};
+  rpc::Permit permit = nullptr;
 };
 
 class LongReads {
@@ -42,42 +42,15 @@ class LongReads {
   void add(LongRead read);
 
  private:
-  // A large response that the client is receiving.
-  struct SentResponse {
-    std::unique_ptr<Reservation> reservation;
-    rpc::Reply reply;
-    BytesBuilder buffer;
-    std::size_t capacity = 0;  // 0 when the buffer is freed
-  };
-
-  // A read that waits for memory.
-  struct WaitingRead {
-    LongRead read;
-    std::size_t response_bytes = 0;
-    // Only the first read has a reservation, so that reads and watches take turns.
-    std::unique_ptr<Reservation> reservation = nullptr;
-  };
-
-  // The response to a write whose client has no room for it yet.
-  struct BlockedRead {
-    LongRead read;
-    Instant deadline;
-  };
-
   // ---- These functions are thread-safe
-  [[nodiscard]] bool is_short(const kv::StoreOutcome& outcome) const;
-  [[nodiscard]] bool find_keys(const LongRead& read) const;
-  void answer(const LongRead& read, BytesBuilder& buffer) const;
+  [[nodiscard]] bool is_short(const LongRead& read) const;
+  void answer(const LongRead& read) const;
 
   // ---- Only for the actor
   void turn();
-  [[nodiscard]] bool client_is_ready(const LongRead& read);
-  void check_blocked();
   void compare_some();
   void begin(LongRead read);
-  [[nodiscard]] bool try_reserve(WaitingRead& waiting);
-  void send_large_response(WaitingRead& waiting);
-  void free_sent_responses();
+  void wait(LongRead read, std::size_t response_bytes);
 
   env::Env& env_;
   ServiceContext& context_;
@@ -85,11 +58,6 @@ class LongReads {
   env::Mailbox<LongRead> mailbox_;
   std::deque<LongRead> new_reads_;
   std::deque<LongRead> undecided_;
-  std::deque<WaitingRead> waiting_;
-  std::vector<BlockedRead> blocked_;
-  Instant next_blocked_check_ = Instant::min();
-  std::vector<SentResponse> sent_;
-  std::size_t freed_bytes_ = 0;  // that the allocator may still hold
   ActorPool short_readers_{env_, "short reads", limits_.short_readers};
   std::unique_ptr<env::Actor> actor_;
 };

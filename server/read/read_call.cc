@@ -69,7 +69,7 @@ class ReadCall : public std::enable_shared_from_this<ReadCall<Request>> {
       reply_.finish(context_.backend.report_store_failure(outcome.error()));
     } else if (!outcome->ok()) {
       reply_.finish(status_of(outcome->refusal));
-    } else if (outcome->view) {
+    } else if (is_long(*outcome, reply_)) {
       long_reads_.add({std::move(*outcome), reply_, repeat,
                        [self = this->shared_from_this()] { self->report_duration(); }});
     } else {
@@ -115,6 +115,10 @@ void start_read(ServiceContext& context, LongReads& long_reads, const pb::TxnReq
   std::make_shared<ReadCall<pb::TxnRequest>>(context, long_reads, message, is_serializable(message),
                                              std::move(identity), std::move(reply))
       ->start();
+}
+
+bool is_long(const kv::StoreOutcome& outcome, const rpc::Reply& reply) {
+  return outcome.view || reply.memory().needs_permit(max_size_without_unread(outcome.response));
 }
 
 void send_outcome(ServiceContext& context, const rpc::Reply& reply,

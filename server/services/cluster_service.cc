@@ -134,7 +134,7 @@ void answer_with(const ServiceContext& context, const rpc::TypedReply<Response>&
                  Response response) {
   context.fill(*response.mutable_header(), 0);
   response.mutable_header()->clear_revision();
-  answer(response);
+  answer.send_when_permitted(response);
 }
 
 // Sends the response when this member has applied the change. If the change has removed this

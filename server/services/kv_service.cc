@@ -42,7 +42,7 @@ void propose_write(ServiceContext& context, LongReads& long_reads,
                }
                if (!status.ok()) {
                  reply.finish(status);
-               } else if (outcome.view || (outcome.ticket && !reply.has_room())) {
+               } else if (is_long(outcome, reply)) {
                  long_reads.add({std::move(outcome), reply});
                } else {
                  send_outcome(context, reply, outcome);

@@ -411,8 +411,7 @@ TEST_F(ColdReads, WaitUntilTheClientHasRoom) {
 class LargeResponses : public KvServiceTest {
  protected:
   LargeResponses() {
-    context.settings.long_reads = {
-        .small_response = 400'000, .memory = 1'000'000, .waiting_reads = 1};
+    context.settings.long_reads.waiting_reads = 1;
     add_kv_service(limited, context, worker);
     put("large", std::string(600'000, 'v'));
     put("small", std::string(300'000, 'v'));
@@ -424,7 +423,7 @@ class LargeResponses : public KvServiceTest {
     if (writes) {
       request.add_success()->mutable_request_put()->set_key("other");
     }
-    auto call = std::make_unique<TestCall>("");
+    auto call = std::make_unique<TestCall>("", memory);
     call->read_slowly();
     limited.find("/etcdserverpb.KV/Txn")->begin(*call)->on_message(rpc::encode(request).text());
     env.run_helpers();
@@ -438,6 +437,9 @@ class LargeResponses : public KvServiceTest {
   SteppedEnv env;
   LongReads worker{env, context};
   rpc::Router limited;
+  const std::shared_ptr<rpc::ResponseMemory> memory =
+      std::make_shared<rpc::ResponseMemory>(rpc::ResponseLimits{
+          .small_bytes = 400'000, .large_memory = 1'000'000, .memory_with_index = 2'000'000});
 };
 
 TEST_F(LargeResponses, WaitUntilEarlierOnesAreSent) {
@@ -446,63 +448,16 @@ TEST_F(LargeResponses, WaitUntilEarlierOnesAreSent) {
   EXPECT_TRUE(end_of(first).ok());
   EXPECT_TRUE(end_of(read("small")).ok());
   EXPECT_FALSE(second->is_finished());
-  EXPECT_NE(env.alarm(), kNever);
   first.reset();
   env.turn();
   EXPECT_TRUE(end_of(second).ok());
 }
 
-TEST_F(LargeResponses, WaitUntilTheJsonOfEarlierOnesIsSent) {
-  const auto first = read("large");
-  first->free_messages();
-  const auto second = read("large");
-  EXPECT_FALSE(second->is_finished());
-  first->read_all();
-  env.turn();
-  EXPECT_TRUE(end_of(second).ok());
-}
-
-TEST_F(LargeResponses, DoNotWaitForeverForAStalledClient) {
-  const auto stalled = read("large");
-  const auto second = read("large");
-  env.pass(LongReadLimits{}.time_to_send);
-  env.turn();
-  EXPECT_TRUE(end_of(second).ok());
-}
-
-TEST_F(LargeResponses, WaitForASlowClientThatMakesProgress) {
-  const auto slow = read("large");
-  const auto second = read("large");
-  for (int i = 0; i < 4; ++i) {
-    slow->read(100'000);
-    env.pass(LongReadLimits{}.time_to_send * 2 / 3);
-    env.turn();
-  }
-  EXPECT_FALSE(second->is_finished());
-}
-
-TEST_F(LargeResponses, WaitForTheLargeRevisionOfAWatch) {
-  std::optional<Reservation> watch{std::in_place, context.response_memory, 600'000};
-  ASSERT_TRUE(watch->try_acquire(env.now()));
-  const auto range = read("large");
-  EXPECT_FALSE(range->is_finished());
-  EXPECT_NE(env.alarm(), kNever);
-  watch.reset();
-  env.turn();
-  EXPECT_TRUE(end_of(range).ok());
-}
-
-TEST_F(LargeResponses, FailWhileStalledClientsHoldAllTheMemory) {
-  context.settings.long_reads.max_memory = 1'000'000;
-  auto stalled = read("large");
-  const auto second = read("large");
-  env.pass(LongReadLimits{}.time_to_send);
-  env.turn();
-  EXPECT_EQ(end_of(second), status_of(fault::kTooManyRequests));
-  EXPECT_EQ(end_of(read("large", true)), status_of(fault::kTimedOut)) << "it was executed";
+TEST_F(LargeResponses, FailIfTheyDoNotFitBesideTheIndex) {
+  memory->set_index_bytes(1'500'000);
+  EXPECT_EQ(end_of(read("large")), rpc::answer_too_large(500'000));
+  memory->set_index_bytes(3'000'000);
   EXPECT_TRUE(end_of(read("small")).ok());
-  stalled.reset();
-  EXPECT_TRUE(end_of(read("large")).ok());
 }
 
 TEST_F(LargeResponses, AreRefusedIfManyWaitUnlessTheyReportAWrite) {
@@ -510,8 +465,8 @@ TEST_F(LargeResponses, AreRefusedIfManyWaitUnlessTheyReportAWrite) {
   const auto second = read("large");
   EXPECT_EQ(end_of(read("large")), status_of(fault::kTooManyRequests));
   const auto write = read("large", true);
-  first.reset();
   second->hang_up();
+  first.reset();
   env.turn();
   EXPECT_TRUE(end_of(write).ok());
 }
@@ -530,14 +485,13 @@ TEST_F(LargeResponses, ToAWriteWaitForTheirClientButNotForever) {
     env.turn();
     EXPECT_FALSE(call->is_finished());
   }
-  EXPECT_NE(env.alarm(), kNever);
   slow.leave_room();
-  env.pass(LongReadLimits{}.stall);
   env.turn();
   const auto previous = slow.answered<pb::PutResponse>().response.prev_kv();
   EXPECT_EQ(previous.value().size(), 300'000U);
   EXPECT_EQ(previous.version(), 1);
-  EXPECT_EQ(stalled.answered<pb::PutResponse>().status, status_of(fault::kTimedOut));
+  EXPECT_FALSE(slow.is_stalled());
+  EXPECT_TRUE(stalled.is_stalled());
 }
 
 TEST_F(LargeResponses, ToADeletionAreReadByTheWorkerEvenAfterACompaction) {
@@ -585,34 +539,19 @@ TEST_F(LargeResponses, TheWorkerComparesLargeValuesAsTheyWereAndServesRangesMean
 }
 
 TEST_F(LargeResponses, ToTheWritesOfASlowClientDoNotPileUp) {
-  put("k", std::string(200'000, 'v'));
+  put("k", std::string(10'000, 'v'));
   pb::TxnRequest request;
   request.add_success()->mutable_request_range()->set_key("k");
   request.add_success()->mutable_request_put()->set_key("other");
-  std::deque<TestCall> calls;
-  const auto is_answered_at_once = [&](bool is_slow) {
-    TestCall& call = calls.emplace_back("");
-    if (is_slow) {
-      call.crowd();
-    }
-    limited.find("/etcdserverpb.KV/Txn")->begin(call)->on_message(rpc::encode(request).text());
-    const bool is_answered = call.is_finished();
-    env.turn();
-    return is_answered;
-  };
-  EXPECT_TRUE(is_answered_at_once(false));
-  for (int i = 0; i < 100; ++i) {
-    ASSERT_FALSE(is_answered_at_once(true));
-  }
-  EXPECT_FALSE(is_answered_at_once(false)) << "the applier still reads values";
-  std::ranges::for_each(calls, &TestCall::leave_room);
-  env.pass(std::chrono::seconds{1});
+  TestCall call{""};
+  call.crowd();
+  limited.find("/etcdserverpb.KV/Txn")->begin(call)->on_message(rpc::encode(request).text());
+  env.run_helpers();
   env.turn();
-  for (const TestCall& call : calls) {
-    EXPECT_GT(call.answered<pb::TxnResponse>().response.ByteSizeLong(), 200'000U);
-  }
-  put("other", "");
-  EXPECT_TRUE(is_answered_at_once(false));
+  EXPECT_FALSE(call.is_finished());
+  call.leave_room();
+  env.turn();
+  EXPECT_GT(call.answered<pb::TxnResponse>().response.ByteSizeLong(), 10'000U);
 }
 
 }  // namespace

@@ -81,64 +81,65 @@ kv::StoreRefusal check_all_leases(const kv::Store& store, const ClientIdentity& 
   return may_read ? kv::StoreRefusal::kNone : refusal;
 }
 
-// Encodes a LeaseLeasesResponse without an object for each lease, because writes wait meanwhile.
-Bytes encode_lease_list(const ServiceContext& context, const kv::Store& store) {
+// Plans a LeaseLeasesResponse without an object for each lease, because writes wait meanwhile.
+PlannedResponse plan_lease_list(const ServiceContext& context, const kv::Store& store) {
   using google::protobuf::io::CodedOutputStream;
   constexpr std::uint8_t kLeaseTag = pb::LeaseLeasesResponse::kLeasesFieldNumber * 8 + 2;
   constexpr std::uint8_t kIdTag = pb::LeaseStatus::kIDFieldNumber * 8;
-  pb::LeaseLeasesResponse response;
-  context.fill(*response.mutable_header(), store.keys().revision());
-  std::string encoded = response.SerializeAsString();
-  for (const std::int64_t id : store.leases().all()) {
-    std::array<std::uint8_t, 16> field{kLeaseTag, 0, kIdTag};
-    const std::uint8_t* end =
-        CodedOutputStream::WriteVarint64ToArray(static_cast<std::uint64_t>(id), &field[3]);
-    field[1] = static_cast<std::uint8_t>(end - &field[2]);  // the length of the LeaseStatus
-    encoded.append(reinterpret_cast<const char*>(field.data()), 2U + field[1]);
-  }
-  return Bytes::copy_of(std::string_view{encoded});
+  constexpr std::size_t kMaxBytesPerLease = 13;
+  pb::LeaseLeasesResponse head;
+  context.fill(*head.mutable_header(), store.keys().revision());
+  const std::size_t capacity = head.ByteSizeLong() + store.leases().size() * kMaxBytesPerLease;
+  const auto encode = [&store, head, capacity] {
+    BytesBuilder out{capacity};
+    rpc::append_encoded(head, out);
+    for (const std::int64_t id : store.leases().all()) {
+      std::array<std::uint8_t, kMaxBytesPerLease> field{kLeaseTag, 0, kIdTag};
+      const std::uint8_t* end =
+          CodedOutputStream::WriteVarint64ToArray(static_cast<std::uint64_t>(id), &field[3]);
+      field[1] = static_cast<std::uint8_t>(end - &field[2]);  // the length of the LeaseStatus
+      out.append({reinterpret_cast<const char*>(field.data()), 2U + field[1]});
+    }
+    return out.finish();
+  };
+  return {capacity, encode};
 }
 
 void leases(ServiceContext& context, rpc::Call& call, const pb::LeaseLeasesRequest& /*message*/,
             const rpc::TypedReply<pb::LeaseLeasesResponse>& answer) {
   if (const auto identity = identify(context, call, answer)) {
-    read_store_to_respond(context, Freshness::kLinearizable, identity, answer.untyped(),
-                          [&context, answer](const kv::Store& store, const ClientIdentity& now) {
-                            const rpc::Status status = status_of(check_all_leases(store, now));
-                            if (status.ok()) {
-                              answer.encoded(encode_lease_list(context, store));
-                            } else {
-                              answer(status);
-                            }
-                          });
+    read_store_to_respond(
+        context, Freshness::kLinearizable, identity, answer.untyped(),
+        [&context](const kv::Store& store, const ClientIdentity& now) -> PlanOrError {
+          if (const rpc::Status status = status_of(check_all_leases(store, now)); !status.ok()) {
+            return status;
+          }
+          return plan_lease_list(context, store);
+        });
   }
 }
 
-// Sends the response with the keys of its lease. A lease can have millions of keys, so they are
-// copied only once, and only if the response is not too large.
-void answer_with_keys(const kv::Store& store, const ClientIdentity& identity,
-                      const pb::LeaseTimeToLiveResponse& response,
-                      const rpc::TypedReply<pb::LeaseTimeToLiveResponse>& answer) {
-  const kv::StoreRefusal refusal = store.leases().check_keys(response.id(), [&](kv::KeyRange keys) {
+// Plans the response with the keys of its lease. A lease can have millions of keys, so they are
+// copied only once.
+PlanOrError plan_with_keys(const kv::Store& store, const ClientIdentity& identity,
+                           const pb::LeaseTimeToLiveResponse& head) {
+  const kv::StoreRefusal refusal = store.leases().check_keys(head.id(), [&](kv::KeyRange keys) {
     return store.auth().check_access(identity.caller(), keys, kv::PermissionKind::kRead);
   });
   if (refusal != kv::StoreRefusal::kNone) {
-    answer(status_of(refusal));
-    return;
+    return status_of(refusal);
   }
-  const kv::LeaseSize size = store.leases().size_of(response.id());
-  const std::size_t capacity =
-      response.ByteSizeLong() + size.key_bytes + size.keys * kMaxKeyOverhead;
-  if (const std::size_t limit = answer.untyped().max_message_bytes(); capacity > limit) {
-    answer(rpc::answer_too_large(limit));
-    return;
-  }
-  BytesBuilder out{capacity};
-  rpc::append_encoded(response, out);
-  store.leases().for_each_key(response.id(), [&out](std::string_view key) {
-    append_key(pb::LeaseTimeToLiveResponse::kKeysFieldNumber, key, out);
-  });
-  answer.encoded(out.finish());
+  const kv::LeaseSize size = store.leases().size_of(head.id());
+  const std::size_t capacity = head.ByteSizeLong() + size.key_bytes + size.keys * kMaxKeyOverhead;
+  const auto encode = [&store, head, capacity] {
+    BytesBuilder out{capacity};
+    rpc::append_encoded(head, out);
+    store.leases().for_each_key(head.id(), [&out](std::string_view key) {
+      append_key(pb::LeaseTimeToLiveResponse::kKeysFieldNumber, key, out);
+    });
+    return out.finish();
+  };
+  return PlannedResponse{capacity, encode};
 }
 
 // Answers with the TTL that the leader has reported. The keys are at least as recent as this TTL,
@@ -148,11 +149,11 @@ void report_ttl(ServiceContext& context, const std::shared_ptr<const ClientIdent
                 const rpc::TypedReply<pb::LeaseTimeToLiveResponse>& answer) {
   read_store_to_respond(
       context, Freshness::kLinearizable, identity, answer.untyped(),
-      [&context, id, with_keys, time, answer](const kv::Store& store, const ClientIdentity& now) {
+      [&context, id, with_keys, time](const kv::Store& store,
+                                      const ClientIdentity& now) -> PlanOrError {
         if (const rpc::Status known = status_of(store.auth().check_user(now.caller()));
             !known.ok()) {
-          answer(known);
-          return;
+          return known;
         }
         pb::LeaseTimeToLiveResponse response;
         context.fill(*response.mutable_header(), store.keys().revision());
@@ -160,10 +161,9 @@ void report_ttl(ServiceContext& context, const std::shared_ptr<const ClientIdent
         response.set_ttl(time.granted > 0 ? time.left : -1);
         response.set_grantedttl(time.granted);
         if (with_keys) {
-          answer_with_keys(store, now, response, answer);
-        } else {
-          answer(response);
+          return plan_with_keys(store, now, response);
         }
+        return plan_of(std::move(response));
       });
 }
 

@@ -215,5 +215,28 @@ TEST_F(LeaseServiceTest, AForeignKeyEndsThePermissionToRenewALease) {
   EXPECT_EQ(keep_alive("t").response.ttl(), 0);
 }
 
+using LeaseListTest = ServiceTest;
+
+TEST_F(LeaseListTest, LargeListsWaitForTheirPermitsWhileTheApplierContinues) {
+  RenewalCache cache;
+  add_lease_service(router, context, cache);
+  const auto memory = std::make_shared<rpc::ResponseMemory>(
+      rpc::ResponseLimits{.small_bytes = 100, .large_memory = 200});
+  for (std::int64_t id = 1; id <= 20; ++id) {
+    propose(kv::LeaseGrantRequest{id, 60});
+  }
+  TestCall first{"", memory};
+  TestCall second{"", memory};
+  for (TestCall* each : {&first, &second}) {
+    each->read_slowly();
+    router.find("/etcdserverpb.Lease/LeaseLeases")->begin(*each)->on_message("");
+  }
+  EXPECT_FALSE(second.is_finished());
+  propose(kv::LeaseGrantRequest{21, 60});
+  first.read_all();
+  EXPECT_EQ(first.answered<pb::LeaseLeasesResponse>().response.leases_size(), 20);
+  EXPECT_EQ(second.answered<pb::LeaseLeasesResponse>().response.leases_size(), 21);
+}
+
 }  // namespace
 }  // namespace quorate::server

@@ -1,6 +1,7 @@
 #include "server/services/services.h"
 
 #include <memory>
+#include <tuple>
 #include <utility>
 #include <variant>
 
@@ -157,11 +158,33 @@ void leader(ServiceContext& context, rpc::Call& call, const election::LeaderRequ
       });
 }
 
+// Thousands of clients can observe one election, so they share the message with its newest value.
+class SharedObservation {
+ public:
+  Bytes encode(const ServiceContext& context, const kv::KeyValue& first, std::int64_t revision) {
+    if (std::tie(revision, first.mod_revision, first.key) !=
+        std::tie(revision_, pair_.mod_revision, pair_.key)) {
+      election::LeaderResponse response;
+      context.fill(*response.mutable_header(), revision);
+      fill(*response.mutable_kv(), first);
+      revision_ = revision;
+      pair_ = first;
+      message_ = rpc::encode(response);
+    }
+    return message_;
+  }
+
+ private:
+  std::int64_t revision_ = 0;
+  kv::KeyValue pair_;
+  Bytes message_;
+};
+
 // Sends the current leader's value, and each new one, until the client ends the call.
 class Observe final : public rpc::StreamHandler<election::LeaderRequest, election::LeaderResponse> {
  public:
-  Observe(rpc::Call& call, ServiceContext& context, LockQueues& queues)
-      : StreamHandler(call), context_(context), queues_(queues) {}
+  Observe(rpc::Call& call, ServiceContext& context, LockQueues& queues, SharedObservation& shared)
+      : StreamHandler(call), context_(context), queues_(queues), shared_(shared) {}
   ~Observe() override { queues_.forget(number_); }
 
   void on_request(const election::LeaderRequest& request) override {
@@ -174,21 +197,20 @@ class Observe final : public rpc::StreamHandler<election::LeaderRequest, electio
     begin_long_wait(reply, request.name());
     number_ = queues_.observe(
         queue_prefix(request.name()), std::move(identity),
-        [&context = context_, reply](const kv::KeyValue& first, std::int64_t revision) {
+        [&context = context_, &shared = shared_, reply](const kv::KeyValue& first,
+                                                        std::int64_t revision) {
           if (reply.over()) {
             return false;
           }
-          if (first.key.size() + first.value.size() > context.settings.large_observed_bytes &&
-              !reply.has_room()) {
+          Bytes message = shared.encode(context, first, revision);
+          rpc::Permit permit;
+          if (!reply.try_reserve(message.size(), permit)) {  // later values would pile up behind it
             reply.finish({rpc::Code::kResourceExhausted,
-                          "too many responses are unsent for this client; observe fewer elections, "
-                          "or use smaller values"});
+                          "the member has no memory for the large value of the leader; observe the "
+                          "election again, or use smaller values"});
             return false;
           }
-          election::LeaderResponse response;
-          context.fill(*response.mutable_header(), revision);
-          fill(*response.mutable_kv(), first);
-          reply.send(rpc::encode(response));
+          reply.send(std::move(message), std::move(permit));
           return true;
         },
         [reply](const rpc::Status& why) { reply.finish(why); });
@@ -197,6 +219,7 @@ class Observe final : public rpc::StreamHandler<election::LeaderRequest, electio
  private:
   ServiceContext& context_;
   LockQueues& queues_;
+  SharedObservation& shared_;
   LockQueues::WaitNumber number_ = 0;
 };
 
@@ -208,8 +231,9 @@ void add_election_service(rpc::Router& router, ServiceContext& context, LockQueu
                 return std::make_unique<Campaign>(call, context, queues);
               }});
   router.add({"/v3electionpb.Election/Observe",
-              [&context, &queues](rpc::Call& call) -> std::unique_ptr<rpc::Handler> {
-                return std::make_unique<Observe>(call, context, queues);
+              [&context, &queues, shared = std::make_shared<SharedObservation>()](
+                  rpc::Call& call) -> std::unique_ptr<rpc::Handler> {
+                return std::make_unique<Observe>(call, context, queues, *shared);
               }});
   add_unary(router, context, "/v3electionpb.Election/Proclaim", proclaim);
   add_unary(router, context, "/v3electionpb.Election/Resign", resign);

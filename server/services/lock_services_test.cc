@@ -19,7 +19,6 @@ class Pending {
       : call_(std::move(token)), handler_(router.find(path)->begin(call_)) {
     handler_->on_message(rpc::encode(request).text());
   }
-  void crowd() { call_.crowd(); }
   template <class Response>
   [[nodiscard]] AnswerOf<Response> answered() const {
     return call_.answered<Response>();
@@ -451,13 +450,11 @@ TEST_F(LockServicesTest, AnObserverReceivesEveryProclamationOfTheLeader) {
   EXPECT_THAT(values_of(observe()), testing::ElementsAre("b2"));
 }
 
-TEST_F(LockServicesTest, AnObserverWithoutRoomEndsOnlyAtALargeValue) {
-  Pending observer = observe();
-  observer.crowd();
-  const auto first = leader_of(campaign(1, "a"));
-  EXPECT_TRUE(proclaim(first, std::string(100'000, 'v')).ok());
-  EXPECT_THAT(values_of(observer), testing::ElementsAre("a"));
-  EXPECT_EQ(observer.status().code, rpc::Code::kResourceExhausted);
+TEST_F(LockServicesTest, ObserversShareOneCopyOfAValue) {
+  const Pending one = observe();
+  const Pending other = observe();
+  const Pending first = campaign(1, "a");
+  EXPECT_EQ(one.sent().at(0).text().data(), other.sent().at(0).text().data());
 }
 
 TEST_F(LockServicesTest, AnObserverReceivesALeaderThatASnapshotContains) {

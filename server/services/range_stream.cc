@@ -4,10 +4,9 @@
 //     event loop: wait for the client -> applier: check the permission -> worker: read and send
 //
 // The stream holds a view of the store, so a compaction does not end it. But the view keeps
-// compacted changes on the disk, so slow clients have deadlines.
+// compacted changes on the disk, so a stalled client does (Reply::reserve()).
 #include "server/services/services.h"
 
-#include <functional>
 #include <memory>
 #include <utility>
 
@@ -17,9 +16,6 @@
 
 namespace quorate::server {
 namespace {
-
-// How often a stream with too many unsent bytes checks its client.
-constexpr Duration kRangePause = std::chrono::milliseconds{5};
 
 rpc::Status check_streamed_range(const kv::RangeRequest& request) {
   if (const auto refusal = kv::check(request); refusal != kv::StoreRefusal::kNone) {
@@ -39,17 +35,23 @@ rpc::Status check_streamed_range(const kv::RangeRequest& request) {
 // The position of a stream in its range. Only one actor uses it at a time.
 class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
  public:
-  // The worker calls `on_idle` when send_next_part() must be called again.
   RangeCursor(ServiceContext& context, env::Worker& worker, rpc::Reply reply,
-              std::shared_ptr<const ClientIdentity> identity, pb::RangeRequest request,
-              std::function<void()> on_idle)
+              std::shared_ptr<const ClientIdentity> identity, pb::RangeRequest request)
       : context_(context),
         worker_(worker),
         reply_(std::move(reply)),
         identity_(std::move(identity)),
-        request_(std::move(request)),
-        on_idle_(std::move(on_idle)) {}
+        request_(std::move(request)) {}
 
+  // Sends the next part when the client has room, or when a part of this size has its permit.
+  void wait(std::size_t part_bytes = 0) {
+    reply_.reserve(part_bytes, [self = shared_from_this()](rpc::Permit permit) {
+      self->permit_ = std::move(permit);
+      self->send_next_part();
+    });
+  }
+
+ private:
   void send_next_part() {
     const bool is_local = reader_ != nullptr || request_.serializable();
     read_store_as(context_, is_local ? Freshness::kLocal : Freshness::kLinearizable, identity_,
@@ -63,7 +65,6 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
                   });
   }
 
- private:
   // Runs on the applier.
   void prepare_part(const ClientIdentity& identity, kv::Store& store) {
     const rpc::Status status = reader_ ? check_again(identity, store) : open(identity, store);
@@ -107,10 +108,11 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
            !reply_.over()) {
       reader_->find();
     }
-    if (reply_.over() || !reply_.has_room()) {  // other calls may have used the room meanwhile
-      on_idle_();
+    if (reply_.over() || (!permit_ && !reply_.has_room())) {  // other calls may have used the room
+      wait();
       return;
     }
+    const kv::RangeReader before = *reader_;
     const auto pairs = reader_->read(*view_, limits_.part_bytes);
     if (!pairs) {
       reply_.finish(context_.backend.report_store_failure(pairs.error()));
@@ -121,16 +123,23 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
     for (const kv::KeyValue& pair : *pairs) {
       fill(*part.add_kvs(), pair);
     }
-    if (!reader_->has_found_all() || reader_->unread_pairs() > 0) {
-      reply_.send_paced(rpc::encode(message));
-      on_idle_();
+    const bool is_last = reader_->has_found_all() && reader_->unread_pairs() == 0;
+    if (is_last) {
+      context_.fill(*part.mutable_header(), revision_);
+      part.set_more(reader_->more());
+      part.set_count(reader_->count());
+    }
+    if (const std::size_t bytes = message.ByteSizeLong(); !reply_.try_reserve(bytes, permit_)) {
+      *reader_ = before;  // the part has a huge value, and must not wait in memory
+      wait(bytes);
       return;
     }
-    context_.fill(*part.mutable_header(), revision_);
-    part.set_more(reader_->more());
-    part.set_count(reader_->count());
-    reply_.send_paced(rpc::encode(message));
-    reply_.finish({});
+    reply_.send(rpc::encode(message), std::move(permit_));
+    if (is_last) {
+      reply_.finish({});
+    } else {
+      wait();
+    }
   }
 
   ServiceContext& context_;
@@ -139,7 +148,7 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
   const rpc::Reply reply_;
   const std::shared_ptr<const ClientIdentity> identity_;
   const pb::RangeRequest request_;
-  const std::function<void()> on_idle_;
+  rpc::Permit permit_;  // for the next part
   // The first part sets these fields.
   std::shared_ptr<kv::RangeReader> reader_;
   std::shared_ptr<const kv::EngineReader> view_;
@@ -147,15 +156,13 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
   Instant opened_;
 };
 
-// Checks the request, and advances the cursor whenever the client is ready for another part.
 class RangeStream final : public rpc::StreamHandler<pb::RangeRequest, pb::RangeStreamResponse> {
  public:
-  RangeStream(rpc::Call& call, ServiceContext& context, env::Executor& loop, env::Worker& worker)
-      : StreamHandler(call), context_(context), loop_(loop), worker_(worker) {}
+  RangeStream(rpc::Call& call, ServiceContext& context, env::Worker& worker)
+      : StreamHandler(call), context_(context), worker_(worker) {}
 
  private:
   void on_request(const pb::RangeRequest& request) override {
-    QUORATE_ASSERT(cursor_ == nullptr);
     auto identity =
         std::make_shared<const ClientIdentity>(context_.tokens.identify(call().metadata()));
     if (!identity->status.ok()) {
@@ -166,56 +173,19 @@ class RangeStream final : public rpc::StreamHandler<pb::RangeRequest, pb::RangeS
       call().finish(status);
       return;
     }
-    const auto on_idle = [this, &loop = loop_, reply = call().reply()] {
-      loop.post([this, reply] {
-        if (!reply.over()) {  // otherwise this handler may be destroyed
-          advance();
-        }
-      });
-    };
-    cursor_ = std::make_shared<RangeCursor>(context_, worker_, call().reply(), std::move(identity),
-                                            request, on_idle);
-    advance();
-  }
-
-  void advance() {
-    loop_.assert_on_loop();
-    const rpc::Reply reply = call().reply();
-    if (reply.over() || !cursor_) {
-      return;
-    }
-    if (!reply.has_room()) {
-      reply.when_room([this] { advance(); });
-    } else if (reply.unsent_bytes() > limits_.unsent_bytes) {
-      loop_.set(pause_, loop_.now() + kRangePause);
-    } else {
-      loop_.set(stall_, loop_.now() + limits_.stall);
-      cursor_->send_next_part();
-    }
-  }
-
-  void on_stall() {
-    cursor_.reset();
-    call().finish({rpc::Code::kDeadlineExceeded,
-                   "the client has received no part of the range for a minute; read the stream "
-                   "without pauses, or read the range in pages"});
+    std::make_shared<RangeCursor>(context_, worker_, call().reply(), std::move(identity), request)
+        ->wait();
   }
 
   ServiceContext& context_;
-  const RangeStreamLimits& limits_ = context_.settings.range_streams;
-  env::Executor& loop_;
   env::Worker& worker_;
-  std::shared_ptr<RangeCursor> cursor_;
-  env::CallbackTimer pause_{[this](Instant) { advance(); }};
-  env::CallbackTimer stall_{[this](Instant) { on_stall(); }};
 };
 
 }  // namespace
 
-void add_range_stream(rpc::Router& router, ServiceContext& context, env::Executor& loop,
-                      env::Worker& worker) {
-  router.add({"/etcdserverpb.KV/RangeStream", [&context, &loop, &worker](rpc::Call& call) {
-                return std::make_unique<RangeStream>(call, context, loop, worker);
+void add_range_stream(rpc::Router& router, ServiceContext& context, env::Worker& worker) {
+  router.add({"/etcdserverpb.KV/RangeStream", [&context, &worker](rpc::Call& call) {
+                return std::make_unique<RangeStream>(call, context, worker);
               }});
 }
 

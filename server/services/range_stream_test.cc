@@ -6,7 +6,6 @@
 #include "server/calls/service_fixture_test.h"
 #include "server/proto/kv.pb.h"
 #include "tests/support/immediate_env.h"
-#include "tests/support/stepped_env.h"
 
 namespace quorate::server {
 namespace {
@@ -15,7 +14,7 @@ class RangeStreamTest : public ServiceTest {
  protected:
   RangeStreamTest() {
     add_kv_service(router, context, long_reads);
-    add_range_stream(router, context, loop, worker);
+    add_range_stream(router, context, worker);
     request.set_key("k");
     request.set_range_end("l");
   }
@@ -25,16 +24,16 @@ class RangeStreamTest : public ServiceTest {
       propose(kv::PutRequest{"k" + std::to_string(i), std::string(value_bytes, 'v')});
     }
   }
-  // Begins the call, which sends its first part at once.
+  // Begins the call, which sends parts until they fill the room of the call.
   [[nodiscard]] std::unique_ptr<rpc::Handler> begin(TestCall& stream) {
+    stream.read_slowly();
     auto handler = router.find("/etcdserverpb.KV/RangeStream")->begin(stream);
     handler->on_message(rpc::encode(request).text());
     return handler;
   }
-  void settle() {
+  static void read_rest(TestCall& stream) {
     for (int i = 0; i < 20; ++i) {
-      env.pass(std::chrono::seconds{1});
-      env.turn();
+      stream.read_all();
     }
   }
   // Replaces all keys with a single other one, and compacts the history.
@@ -68,8 +67,6 @@ class RangeStreamTest : public ServiceTest {
 
   static constexpr std::size_t kPart = std::size_t{1} << 20U;
   pb::RangeRequest request;
-  SteppedEnv env;
-  env::Executor loop{env, "loop"};
   ImmediateEnv at_once;
   env::Worker worker{at_once};
 };
@@ -87,7 +84,7 @@ TEST_F(RangeStreamTest, ThePartsTogetherEqualTheResponseOfRange) {
     ASSERT_TRUE(google::protobuf::TextFormat::MergeFromString(fields, &request));
     TestCall stream{""};
     const auto handler = begin(stream);
-    settle();
+    read_rest(stream);
     EXPECT_TRUE(merged_parts(stream) == whole_range()) << fields;
   }
 }
@@ -99,23 +96,32 @@ TEST_F(RangeStreamTest, AllPartsBelongToOneRevision) {
   const auto handler = begin(stream);
   ASSERT_EQ(stream.sent().size(), 1U);
   put_keys(5, 1);
-  settle();
+  read_rest(stream);
   EXPECT_TRUE(merged_parts(stream) == before);
 }
 
 TEST_F(RangeStreamTest, TheStreamWaitsForASlowClient) {
   put_keys(4, kPart);
   TestCall stream{""};
-  stream.read_slowly();
   stream.crowd();
   const auto handler = begin(stream);
-  settle();
   EXPECT_EQ(stream.sent().size(), 0U);
   stream.leave_room();
-  settle();
-  EXPECT_EQ(stream.sent().size(), 2U);
-  stream.read_all();
-  settle();
+  EXPECT_EQ(stream.sent().size(), 1U);
+  read_rest(stream);
+  EXPECT_TRUE(merged_parts(stream) == whole_range());
+}
+
+TEST_F(RangeStreamTest, APartWithAHugeValueWaitsForItsPermit) {
+  put_keys(2, kPart);
+  const auto memory = std::make_shared<rpc::ResponseMemory>(
+      rpc::ResponseLimits{.small_bytes = 1000, .large_memory = kPart});
+  rpc::Permit other = memory->try_acquire(kPart);
+  TestCall stream{"", memory};
+  const auto handler = begin(stream);
+  EXPECT_EQ(stream.sent().size(), 0U);
+  other.reset();
+  read_rest(stream);
   EXPECT_TRUE(merged_parts(stream) == whole_range());
 }
 
@@ -125,7 +131,7 @@ TEST_F(RangeStreamTest, TheStreamStopsWhenItsClientLeaves) {
   auto handler = begin(stream);
   stream.hang_up();
   handler.reset();
-  settle();
+  read_rest(stream);
   EXPECT_EQ(stream.sent().size(), 1U);
 }
 
@@ -137,7 +143,7 @@ TEST_F(RangeStreamTest, ACompactionDoesNotChangeASlowStream) {
   ASSERT_FALSE(stream.is_finished());
   delete_and_compact();
   EXPECT_GT(keys_after_cleaning(), 1U);
-  settle();
+  read_rest(stream);
   EXPECT_TRUE(merged_parts(stream) == before);
   handler.reset();
   EXPECT_EQ(keys_after_cleaning(), 1U);
@@ -146,14 +152,11 @@ TEST_F(RangeStreamTest, ACompactionDoesNotChangeASlowStream) {
 TEST_F(RangeStreamTest, AStalledStreamEndsAndReleasesItsView) {
   put_keys(4, kPart);
   TestCall stream{""};
-  stream.read_slowly();
   const auto handler = begin(stream);
   delete_and_compact();
-  settle();
-  EXPECT_FALSE(stream.is_finished());
-  env.pass(std::chrono::minutes{1});
-  settle();
-  EXPECT_EQ(end_of(stream).code, rpc::Code::kDeadlineExceeded);
+  EXPECT_GT(keys_after_cleaning(), 1U);
+  EXPECT_TRUE(stream.is_stalled());
+  stream.hang_up();
   EXPECT_EQ(keys_after_cleaning(), 1U);
 }
 
@@ -163,7 +166,7 @@ TEST_F(RangeStreamTest, AnOldStreamFailsIfItsRevisionIsCompacted) {
   const auto handler = begin(stream);
   delete_and_compact();
   now += std::chrono::minutes{10};
-  settle();
+  read_rest(stream);
   EXPECT_EQ(end_of(stream), status_of(kv::StoreRefusal::kCompacted));
 }
 
@@ -172,7 +175,7 @@ TEST_F(RangeStreamTest, EachPartNeedsPermission) {
   TestCall stream{""};
   const auto handler = begin(stream);
   enable_auth();
-  settle();
+  read_rest(stream);
   EXPECT_EQ(stream.sent().size(), 1U);
   EXPECT_EQ(end_of(stream), status_of(kv::StoreRefusal::kUserEmpty));
 }

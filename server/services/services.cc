@@ -45,7 +45,8 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
       passwords_(env),
       defragmenter_(env, backend, settings.cleanup),
       space_(loop, backend, defragmenter_,
-             {settings.quota_bytes, parts.on_low_space, settings.index_share, parts.on_low_memory}),
+             {settings.quota_bytes, parts.on_low_space, settings.index_share, parts.on_low_memory,
+              response_memory_}),
       guard_(loop, backend, parts.guard),
       compaction_cleaner_(loop, backend, settings.cleanup),
       snapshots_(env, context_),
@@ -65,8 +66,9 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
 
 void Services::add_to(rpc::Router& router) {
   QUORATE_ASSERT(router.methods().empty());
+  router.set_response_memory(response_memory_);
   add_kv_service(router, context_, long_reads_);
-  add_range_stream(router, context_, loop_, worker_);
+  add_range_stream(router, context_, worker_);
   add_maintenance_service(router, context_, hashes_, defragmenter_, catch_up_);
   add_downgrade_service(router, context_);
   add_snapshot_service(router, context_, snapshots_);
@@ -109,6 +111,7 @@ env::StreamLayer Services::add_peer_pages(env::StreamLayer layer) {
 void Services::opened(kv::Store& store) {
   store_ = &store;
   on_store_change_(store);
+  response_memory_->set_index_bytes(store.index_memory());
   hub_.begin(store);
   renewals_.begin(store);
   loop_.post([this, leases = Lessor::all_of(store.leases()), enabled = store.auth().enabled(),

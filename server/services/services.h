@@ -39,8 +39,7 @@ namespace quorate::server {
 // KV: Range, Put, DeleteRange, Txn, Compact.
 void add_kv_service(rpc::Router& router, ServiceContext& context, LongReads& long_reads);
 // KV.RangeStream: sends a range in parts, as fast as the client reads them.
-void add_range_stream(rpc::Router& router, ServiceContext& context, env::Executor& loop,
-                      env::Worker& worker);
+void add_range_stream(rpc::Router& router, ServiceContext& context, env::Worker& worker);
 // Maintenance: requests of operators to one member.
 void add_maintenance_service(rpc::Router& router, ServiceContext& context, env::Worker& worker,
                              Defragmenter& defragmenter, CatchUpWait& catch_up);
@@ -135,6 +134,8 @@ class Services final : public kv::ApplyListener {
   Tokens tokens_;
   AuditLog audit_log_;
   ServiceContext context_;
+  const std::shared_ptr<rpc::ResponseMemory> response_memory_ =
+      std::make_shared<rpc::ResponseMemory>(context_.settings.responses);
   Lessor lessor_;
   RenewalCache renewals_;
   LockQueues queues_;

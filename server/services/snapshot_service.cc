@@ -1,7 +1,6 @@
 #include "server/services/snapshot_service.h"
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
 
 #include "base/assert.h"
@@ -9,11 +8,6 @@
 
 namespace quorate::server {
 namespace {
-
-// The time until waiting streams are checked again. It doubles while all of them wait. The first
-// pause is shorter than the time in which a fast client reads the unsent bytes.
-constexpr Duration kFirstClientPause = std::chrono::microseconds{500};
-constexpr Duration kLongestClientPause = std::chrono::milliseconds{8};
 
 class SnapshotCall final : public rpc::StreamHandler<pb::SnapshotRequest, pb::SnapshotResponse> {
  public:
@@ -60,104 +54,87 @@ SnapshotStreams::SnapshotStreams(env::Env& env, ServiceContext& context)
 }
 
 void SnapshotStreams::open(kv::StoreView view, const rpc::Reply& reply) {
-  auto stream =
-      std::make_unique<SnapshotStream>(SnapshotStream{reply, SnapshotWriter{std::move(view)}});
-  mailbox_.put(std::move(stream), *actor_);
+  if (std::cmp_greater(places_.use_count(), limits_.streams)) {
+    reply.finish({rpc::Code::kResourceExhausted,
+                  "this member is sending too many snapshots; wait until one of them has ended"});
+    return;
+  }
+  mailbox_.put(std::make_shared<SnapshotStream>(
+                   SnapshotStream{reply, SnapshotWriter{std::move(view)}, places_}),
+               *actor_);
 }
 
 void SnapshotStreams::work() {
-  mailbox_.take(arrived_);
-  for (std::unique_ptr<SnapshotStream>& stream : arrived_) {
-    if (streams_.size() < limits_.streams) {
-      streams_.push_back(std::move(stream));
-    } else {
-      stream->reply.finish(
-          {rpc::Code::kResourceExhausted,
-           "this member is sending too many snapshots; wait until one of them has ended"});
-    }
-  }
-  arrived_.clear();
-  bool has_progress = false;
-  std::erase_if(streams_, [&](const std::unique_ptr<SnapshotStream>& stream) {
-    const StreamProgress progress = turn(*stream);
-    has_progress = has_progress || progress == StreamProgress::kOn;
-    return progress == StreamProgress::kOver;
-  });
-  pause_ =
-      has_progress ? Duration{} : std::clamp(2 * pause_, kFirstClientPause, kLongestClientPause);
-  const Instant now = env_.now();
+  std::vector<std::shared_ptr<SnapshotStream>> arrived;
+  mailbox_.take(arrived);
+  streams_.insert(streams_.end(), arrived.begin(), arrived.end());
+  std::erase_if(streams_, [this](const auto& stream) { return !turn(stream); });
   Instant next = kNever;
-  for (const std::unique_ptr<SnapshotStream>& stream : streams_) {
-    next = std::min({next, now + pause_, stream->next_read > now ? stream->next_read : kNever});
+  for (const std::shared_ptr<SnapshotStream>& stream : streams_) {
+    next = std::min(next, stream->unsent.empty() && !stream->writer.done() ? stream->next_read
+                                                                           : Instant::min());
   }
-  actor_->alarm(next);
+  actor_->alarm(std::max(next, env_.now()));
 }
 
-SnapshotStreams::StreamProgress SnapshotStreams::turn(SnapshotStream& stream) {
-  if (stream.reply.over()) {
-    return StreamProgress::kOver;
+bool SnapshotStreams::turn(const std::shared_ptr<SnapshotStream>& stream) {
+  if (stream->reply.over()) {
+    return false;
   }
-  if (stream.reply.unsent_bytes() > limits_.unsent_bytes || !stream.reply.has_room()) {
-    stream.deadline = std::min(stream.deadline, env_.now() + limits_.stall);
-    if (env_.now() < stream.deadline) {
-      return StreamProgress::kWaiting;
-    }
-    stream.reply.finish({rpc::Code::kDeadlineExceeded,
-                         "the client has received no part of the snapshot for a minute; check its "
-                         "disk and its network, and save the snapshot again"});
-    return StreamProgress::kOver;
+  if (!stream->unsent.empty()) {
+    return send(stream);
   }
-  stream.deadline = kNever;
-  if (!stream.unsent.empty()) {
-    send(stream);
-    return StreamProgress::kOn;
+  if (!stream->writer.done()) {
+    return read_piece(*stream);
   }
-  if (!stream.writer.done()) {
-    return read_piece(stream);
-  }
-  stream.reply.finish({});
-  return StreamProgress::kOver;
+  stream->reply.finish({});
+  return false;
 }
 
 // Reads the next piece, unless the stream must pause for the writes of clients. A pause is no
 // longer than the read before it, because backup jobs have timeouts, and because a continuous
 // backup needs its first snapshot before the next compaction.
-SnapshotStreams::StreamProgress SnapshotStreams::read_piece(SnapshotStream& stream) {
+bool SnapshotStreams::read_piece(SnapshotStream& stream) {
   const Instant begun = env_.now();
   if (begun < stream.next_read) {
-    return StreamProgress::kWaiting;
+    return true;
   }
   if (const auto read = stream.writer.next(stream.piece); !read) {
-    return fail(stream, read.error());
+    rpc::Status status = context_.backend.report_store_failure(read.error());
+    if (read.error().code == ErrorCode::kCorrupt) {
+      status.code = rpc::Code::kDataLoss;  // etcdctl would repeat an unavailable backup forever
+    }
+    stream.reply.finish(status);
+    return false;
   }
   stream.unsent = stream.piece;
   const Duration wanted =
       context_.backend.pause_after_transfer(context_.settings.store.transfer_step_bytes);
   stream.next_read = begun + std::min(wanted, 2 * (env_.now() - begun));
-  return StreamProgress::kOn;
+  return true;
 }
 
-SnapshotStreams::StreamProgress SnapshotStreams::fail(const SnapshotStream& stream,
-                                                      const Error& error) {
-  rpc::Status status = context_.backend.report_store_failure(error);
-  if (error.code == ErrorCode::kCorrupt) {
-    status.code = rpc::Code::kDataLoss;  // etcdctl would repeat an unavailable backup forever
-  }
-  stream.reply.finish(status);
-  return StreamProgress::kOver;
-}
-
-void SnapshotStreams::send(SnapshotStream& stream) {
-  QUORATE_ASSERT(!stream.unsent.empty());
+bool SnapshotStreams::send(const std::shared_ptr<SnapshotStream>& stream) {
+  QUORATE_ASSERT(!stream->unsent.empty());
   pb::SnapshotResponse response;
-  response.mutable_blob()->assign(stream.unsent.substr(0, limits_.message_bytes));
-  stream.unsent.remove_prefix(response.blob().size());
-  stream.sent_bytes += response.blob().size();
+  response.mutable_blob()->assign(stream->unsent.substr(0, limits_.message_bytes));
+  const std::uint64_t sent_bytes = stream->sent_bytes + response.blob().size();
   // As with etcd, the remaining bytes do not include the SHA-256, which has its own message.
-  response.set_remaining_bytes(stream.writer.done() ? 0
-                                                    : stream.writer.bytes() - stream.sent_bytes);
+  response.set_remaining_bytes(stream->writer.done() ? 0 : stream->writer.bytes() - sent_bytes);
   response.set_version(context_.settings.emulated_etcd_version);
-  stream.reply.send(rpc::encode(response));
+  const rpc::Reply& reply = stream->reply;
+  const bool has_room = stream->permit || reply.has_room();
+  if (!has_room || !reply.try_reserve(response.ByteSizeLong(), stream->permit)) {
+    reply.reserve(has_room ? response.ByteSizeLong() : 0, [this, stream](rpc::Permit permit) {
+      stream->permit = std::move(permit);
+      mailbox_.put(stream, *actor_);
+    });
+    return false;
+  }
+  stream->unsent.remove_prefix(response.blob().size());
+  stream->sent_bytes = sent_bytes;
+  reply.send(rpc::encode(response), std::move(stream->permit));
+  return true;
 }
 
 void add_snapshot_service(rpc::Router& router, ServiceContext& context, SnapshotStreams& streams) {

@@ -18,7 +18,7 @@ namespace quorate::server {
 // SnapshotStreams: the actor that sends snapshots to clients. It sends one piece to each client in
 // turn. It reads from views of the store, so the store can apply commands at the same time. A
 // client that does not read receives no more pieces, but its view keeps compacted data on the disk.
-// So the server ends a stream whose client has read nothing for a minute. The streams slow down
+// So the call ends if its client stalls (Reply::reserve()). The streams slow down
 // while writes take long (transfer_rate.h).
 class SnapshotStreams {
  public:
@@ -29,35 +29,32 @@ class SnapshotStreams {
   SnapshotStreams& operator=(const SnapshotStreams&) = delete;
 
   void end_actor() { actor_->end(); }
-  // Begins to send a snapshot. Thread-safe.
+  // Begins to send a snapshot. Requires: runs on the applier.
   void open(kv::StoreView view, const rpc::Reply& reply);
 
  private:
-  // The state of a stream after its turn: it can continue, it must wait, or it has ended.
-  enum class StreamProgress : std::uint8_t { kOn, kWaiting, kOver };
-
   struct SnapshotStream {
     rpc::Reply reply;
     SnapshotWriter writer;
+    std::shared_ptr<const bool> place;  // a copy of `places_`
     Instant next_read = Instant::min();
     std::string piece = {};        // the last one from the writer
     std::string_view unsent = {};  // the rest of `piece`
     std::uint64_t sent_bytes = 0;
-    Instant deadline = kNever;  // set while the client is too slow
+    rpc::Permit permit = nullptr;  // for the next message
   };
 
   void work();
-  StreamProgress turn(SnapshotStream& stream);
-  StreamProgress read_piece(SnapshotStream& stream);
-  StreamProgress fail(const SnapshotStream& stream, const Error& error);
-  void send(SnapshotStream& stream);
+  // These functions return false if the stream has ended, or waits for its client.
+  bool turn(const std::shared_ptr<SnapshotStream>& stream);
+  bool read_piece(SnapshotStream& stream);
+  bool send(const std::shared_ptr<SnapshotStream>& stream);
 
   ServiceContext& context_;
   const BackupLimits& limits_ = context_.settings.backups;
-  env::Mailbox<std::unique_ptr<SnapshotStream>> mailbox_;
-  std::vector<std::unique_ptr<SnapshotStream>> arrived_;
-  std::vector<std::unique_ptr<SnapshotStream>> streams_;
-  Duration pause_{};  // until the next turn
+  const std::shared_ptr<const bool> places_ = std::make_shared<bool>();  // counts the streams
+  env::Mailbox<std::shared_ptr<SnapshotStream>> mailbox_;
+  std::vector<std::shared_ptr<SnapshotStream>> streams_;  // that do not wait for their clients
   env::Env& env_;
   std::unique_ptr<env::Actor> actor_;
 };

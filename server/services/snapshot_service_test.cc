@@ -142,18 +142,15 @@ TEST_F(SnapshotServiceTest, PausesForTheWritesOfClientsButOnlyAsLongAsItHasRead)
   EXPECT_TRUE(call.answered<pb::SnapshotResponse>().status.ok());
 }
 
-TEST_F(SnapshotServiceTest, AStalledStreamEndsAfterAMinute) {
+TEST_F(SnapshotServiceTest, AStreamWhoseClientStopsReadingCountsAsStalled) {
   put("large", std::size_t{2} << 20U);
   TestCall call{""};
   call.read_slowly();
   const auto handler = router.find("/etcdserverpb.Maintenance/Snapshot")->begin(call);
   handler->on_message("");
-  wait(std::chrono::seconds{59});
-  EXPECT_FALSE(call.is_finished());
-  wait(std::chrono::seconds{1});
-  ASSERT_TRUE(call.is_finished());
-  EXPECT_EQ(call.answered<pb::SnapshotResponse>().status.code, rpc::Code::kDeadlineExceeded);
-  EXPECT_EQ(env.alarm(), kNever) << "the stream and its view still exist";
+  wait(Duration{0});
+  EXPECT_EQ(env.alarm(), kNever) << "the actor polls the client";
+  EXPECT_TRUE(call.is_stalled());
 }
 
 TEST_F(SnapshotServiceTest, NothingIsSentToAClientThatHasLeft) {

@@ -53,6 +53,7 @@ class Leases {
   // Returns null if the lease does not exist.
   [[nodiscard]] const LeaseTerms* find(std::int64_t id) const;
   [[nodiscard]] std::vector<std::int64_t> all() const;
+  [[nodiscard]] std::size_t size() const { return leases_.size(); }
   // Returns the bytes for which all leases count in the quota.
   [[nodiscard]] std::uint64_t bytes() const { return leases_.size() * kLeaseCost; }
   // Returns null if the lease has no key, or does not exist.

@@ -83,9 +83,6 @@ struct StoreOutcome {
   // Set if another thread must evaluate the comparisons of a transaction that only reads
   // (txn_read.h). `response` is empty until then.
   std::shared_ptr<TxnReader> undecided = nullptr;
-  // The response counts as queued while a copy of this ticket exists (StoreLimits). The server sets
-  // it for the response to a command, unless the response is small.
-  std::shared_ptr<const void> ticket = nullptr;
   friend bool operator==(const StoreOutcome&, const StoreOutcome&) = default;
 
   [[nodiscard]] bool ok() const { return refusal == StoreRefusal::kNone; }

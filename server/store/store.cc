@@ -209,9 +209,7 @@ Result<StoreOutcome> Store::execute(std::string_view bytes, IndexLock& lock) {
       keys_, leases_, auth_, settings_, listener_ != nullptr ? &applied_ : nullptr, [this, &lock] {
         return write_slice(lock);
       }};
-  if (queued_response_bytes_ > keys_.limits().queued_response_bytes) {
-    state.read_budget = kNoBudget;
-  }
+  state.read_budget.bytes = std::min(state.read_budget.bytes, keys_.limits().command_read_bytes);
   return kv::execute(state, *command);
 }
 
@@ -334,7 +332,7 @@ Result<StoreView> Store::view() {
 }
 
 std::uint64_t Store::index_memory() const {
-  const std::uint64_t leases = leases_.bytes() / kLeaseCost * kLeaseMemory;
+  const std::uint64_t leases = leases_.size() * kLeaseMemory;
   // A deletion adds a revision to each key, and a full store must still have room for it.
   const std::uint64_t deletions = keys_.live_keys() * kRevisionMemory;
   // The storage engine needs 20 bytes for each block of 4 KiB, but a larger value is one block.

@@ -75,8 +75,6 @@ class Store final : public StateMachine {
   // Returns the outcome of a command of the last apply(). Requires: called once for each command,
   // by the callback of its proposal, with the index that the callback has received.
   [[nodiscard]] StoreOutcome take_outcome(Index index);
-  // Sets the size of the taken outcomes that are still in memory (see StoreLimits).
-  void set_queued_response_bytes(std::size_t bytes) { queued_response_bytes_ = bytes; }
   // Executes the commands in order and appends an outcome for each. Stores all changes and
   // `position` atomically. Refuses commands that are invalid or newer than the cluster version.
   // Returns an error and stores nothing if this member does not support a command that the cluster
@@ -171,7 +169,6 @@ class Store final : public StateMachine {
   // Whether auth is enabled, and the revision of its rules, as last reported to the listener.
   std::pair<bool, std::int64_t> reported_rules_;
   std::size_t changes_ = 0;  // the number of key changes since apply() last ran the cleaner
-  std::size_t queued_response_bytes_ = 0;
   std::optional<Error> failed_;
   // The commands of the last apply(), and their outcomes.
   std::vector<Index> indexes_;

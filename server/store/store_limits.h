@@ -44,10 +44,9 @@ struct StoreLimits {
   // A batch ends with the command at which its changes and responses reach this size in memory.
   // A larger deletion is written in slices of this size.
   std::size_t batch_bytes = std::size_t{4} << 20U;
-  // While responses of this size wait for the event loop or for slow clients, commands leave all
-  // their ranges unread. Small responses do not count, and are sent even to a slow client.
-  std::size_t queued_response_bytes = std::size_t{16} << 20U;
-  std::size_t small_response_bytes = std::size_t{8} << 10U;
+  // The applier leaves larger values in the response to a write unread. So the responses to a burst
+  // of writes stay small while they wait for the event loop or for a slow client.
+  std::size_t command_read_bytes = std::size_t{8} << 10U;
   std::size_t cached_counts = 32;  // the number of lists in the RangeCountCache
   PageLimits pages = {};
   // The smallest step of the cleaner after a batch. Each step reads at least a page of summaries.

@@ -170,7 +170,7 @@ TEST(StoreStateMachine, CleaningKeepsPaceWithLargeTransactions) {
 }
 
 TEST(StoreStateMachine, ABatchEndsWhenItsChangesOrResponsesAreLarge) {
-  const std::string value(200'000, 'v');
+  const std::string value(8000, 'v');
   const TxnRequest reading{{}, {{RangeRequest{.key = "k", .range_end = {}}}}, {}};
   const PutRequest copying{.key = "k", .value = {}, .ignore_value = true};
   for (const Request& request : {Request{reading}, Request{copying}}) {
@@ -178,17 +178,18 @@ TEST(StoreStateMachine, ABatchEndsWhenItsChangesOrResponsesAreLarge) {
     Machine one{files};
     one.apply({PutRequest{.key = "k", .value = value}}, "at 1");
     const std::string command = encode(StoreCommand{{}, request});
-    const std::vector<Command> batch(100, {Index{2}, Term{1}, command});
+    const std::vector<Command> batch(1000, {Index{2}, Term{1}, command});
     std::vector<Result<std::string>> results;
     const auto executed = one.machine.apply_prefix(
         batch, [](std::size_t count) { return "after " + std::to_string(count); }, results);
-    EXPECT_EQ(executed.value(), 21U);
-    EXPECT_EQ(results.size(), 21U);
+    const std::size_t count = executed.value();
+    EXPECT_NEAR(static_cast<double>(count), 500, 25) << "4 MiB are 524 such values";
+    EXPECT_EQ(results.size(), count);
     EXPECT_TRUE(one.machine.flush().has_value());
     const Machine again{files};
-    EXPECT_EQ(again.opened_at, "after 21");
+    EXPECT_EQ(again.opened_at, "after " + std::to_string(count));
     EXPECT_EQ(again.machine.keys().revision(),
-              std::holds_alternative<PutRequest>(request) ? 23 : 2);
+              std::holds_alternative<PutRequest>(request) ? 2 + count : 2);
   }
 }
 

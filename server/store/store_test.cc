@@ -568,12 +568,12 @@ TEST(LeaseKeys, AreCheckedOneByOneOnlyIfTheirRangeIsRefused) {
   EXPECT_FALSE(is_permitted_without("a") || is_permitted_without("c") || is_permitted_without("e"));
 }
 
-TEST(Store, LeavesPairsUnreadWhileManyResponsesAreQueued) {
+TEST(Store, LeavesALargeValueInTheResponseToAWriteUnread) {
   StoreFixture fixture;
   fixture.put("k", "v");
-  const PutRequest request{.key = "k", .value = "w", .prev_kv = true};
+  const std::string large(StoreLimits{}.command_read_bytes, 'w');
+  const PutRequest request{.key = "k", .value = large, .prev_kv = true};
   EXPECT_EQ(fixture.apply(request).view, nullptr);
-  fixture.store().set_queued_response_bytes(StoreLimits{}.queued_response_bytes + 1);
   EXPECT_NE(fixture.apply(request).view, nullptr);
 }
 

@@ -138,7 +138,9 @@ void LiveDelivery::deliver(const EventBatch& batch) {
     }
     before = &watch;
     had = &events;
-    streams_.send_events(watch, answers, events.size());
+    if (!streams_.send_events(watch, answers, events.size())) {
+      watches_.fall_behind(watch, batch.before, ResumeFrom::kHistory);
+    }
   }
 }
 
@@ -164,8 +166,10 @@ bool LiveDelivery::try_join(Watch& watch) {
         }
       }
     }
-    streams_.send_events(watch, encode_events(streams_.format_of(watch), limits_, events),
-                         events.size());
+    const auto messages = encode_events(streams_.format_of(watch), limits_, events);
+    if (!streams_.send_events(watch, messages, events.size())) {
+      return false;
+    }
   }
   watches_.join(watch);
   return true;

@@ -244,10 +244,10 @@ TEST_F(WatchWakesTest, TheWatchesOfAStalledClientLetTheHubSleep) {
   env.turn();
   env.pass(std::chrono::seconds{10});
   env.turn();
-  EXPECT_EQ(env.alarm(), env.now() + std::chrono::seconds{1});
+  EXPECT_GT(env.alarm(), env.now() + std::chrono::seconds{10});
   EXPECT_EQ(hub.sizes().behind, 1U);
+  EXPECT_FALSE(call.is_stalled()) << "a watch gets backpressure, and does not end";
   call.leave_room();
-  env.pass(std::chrono::seconds{1});
   for (int i = 0; i < 4; ++i) {
     env.turn();
   }
@@ -286,9 +286,10 @@ TEST_F(WatchWakesTest, ABatchWithTooManyEventsPausesOnlyTheWatchesOfItsKeys) {
 }
 
 TEST_F(WatchWakesTest, ManyWatchesThatCatchUpSendOnlyWhatTheirClientReads) {
-  context.settings.watches.round_bytes = context.settings.watches.unsent_bytes = 25'000;
+  context.settings.watches.round_bytes = 25'000;
   propose(kv::PutRequest{"a", std::string(10'000, 'v')});
-  TestCall call{""};
+  TestCall call{"",
+                std::make_shared<rpc::ResponseMemory>(rpc::ResponseLimits{.call_bytes = 25'000})};
   call.read_slowly();
   const auto stream = hub.open(call.reply());
   pb::WatchRequest request;
@@ -306,9 +307,19 @@ TEST_F(WatchWakesTest, ManyWatchesThatCatchUpSendOnlyWhatTheirClientReads) {
   }
 }
 
+// Has room for the permit of one large revision.
+std::shared_ptr<rpc::ResponseMemory> scarce_memory() {
+  return std::make_shared<rpc::ResponseMemory>(
+      rpc::ResponseLimits{.small_bytes = 2000, .large_memory = 8000, .call_bytes = 1000});
+}
+
 // Deletes ten values of 1,000 bytes under a watch with `prev_kv`.
 class LargeRevisionTest : public WatchWakesTest {
  protected:
+  explicit LargeRevisionTest(
+      std::shared_ptr<rpc::ResponseMemory> shared = std::make_shared<rpc::ResponseMemory>())
+      : memory(std::move(shared)) {}
+
   void delete_under_watch() {
     for (int i = 0; i < 10; ++i) {
       propose(kv::PutRequest{"a" + std::to_string(i), std::string(1000, 'v')});
@@ -329,7 +340,8 @@ class LargeRevisionTest : public WatchWakesTest {
     env.turn();
   }
 
-  TestCall client{""};
+  const std::shared_ptr<rpc::ResponseMemory> memory;
+  TestCall client{"", memory};
   WatchStreamId client_stream = 0;
 };
 
@@ -357,20 +369,19 @@ TEST_F(LargeRevisionTest, CancelsOnlyItsWatchIfItExceedsTheLargestResponse) {
 using SteppedReaderTest = ServiceTest;
 
 TEST_F(SteppedReaderTest, AChunkKeepsItsMemoryWhileItIsReadEvenIfItsClientHasLeft) {
-  context.settings.long_reads.small_response = 2000;
-  context.settings.long_reads.memory = 8000;
+  const auto memory = scarce_memory();
   propose(kv::PutRequest{"a", std::string(5000, 'v')});
   SteppedEnv hub_env;
   SteppedEnv reader_env;
   env::Worker reader{reader_env};
-  TestCall client{""};
+  TestCall client{"", memory};
   WatchHub hub{hub_env, context, reader};
   hub.begin(backend.store());
   const auto has_free_memory_after_some_turns = [&] {
     for (int i = 0; i < 9; ++i) {
       hub_env.turn();
     }
-    return Reservation{context.response_memory, 8000}.try_acquire(hub_env.now());
+    return memory->try_acquire(8000) != nullptr;
   };
   pb::WatchRequest request;
   request.mutable_create_request()->set_key("a");
@@ -389,11 +400,8 @@ TEST_F(SteppedReaderTest, AChunkKeepsItsMemoryWhileItIsReadEvenIfItsClientHasLef
 // One client is receiving a deletion that fills the memory for large chunks. Another one wants it.
 class FullMemoryTest : public LargeRevisionTest {
  protected:
-  FullMemoryTest() {
+  FullMemoryTest() : LargeRevisionTest(scarce_memory()) {
     context.settings.watches.recent_batch_bytes = 5000;
-    context.settings.watches.unsent_bytes = 1000;
-    context.settings.long_reads.small_response = 2000;
-    context.settings.long_reads.memory = 8000;
     client.read_slowly();
     delete_under_watch();
     run_hub();
@@ -413,49 +421,13 @@ class FullMemoryTest : public LargeRevisionTest {
     }
   }
 
-  TestCall waiter{""};
+  TestCall waiter{"", memory};
 };
 
 TEST_F(FullMemoryTest, ALargeRevisionWaitsUntilTheEarlierOneIsReceived) {
-  EXPECT_LT(env.alarm(), env.now() + std::chrono::seconds{1});
   client.read_all();
   run_hub();
   EXPECT_EQ(last_of(waiter).events_size(), 10);
-}
-
-TEST_F(FullMemoryTest, TheLastUnreadByteKeepsTheMemoryOfItsRevision) {
-  client.read(client.reply().unsent_bytes() - 1);
-  run_hub();
-  EXPECT_EQ(last_of(waiter).events_size(), 0);
-}
-
-TEST_F(FullMemoryTest, AStalledClientDelaysOthersOnlyForAWhile) {
-  env.pass(context.settings.long_reads.time_to_send);
-  run_hub();
-  EXPECT_EQ(last_of(waiter).events_size(), 10);
-}
-
-TEST_F(FullMemoryTest, ASlowClientKeepsItsMemoryWhileItMakesProgress) {
-  const auto read_for_a_while = [this](std::size_t bytes) {
-    client.read(bytes);
-    run_hub();
-    env.pass(context.settings.long_reads.time_to_send * 2 / 3);
-    run_hub();
-  };
-  for (int i = 0; i < 4; ++i) {
-    read_for_a_while(1500);
-  }
-  EXPECT_EQ(last_of(waiter).events_size(), 0);
-  read_for_a_while(500);
-  EXPECT_EQ(last_of(waiter).events_size(), 10);
-}
-
-TEST_F(FullMemoryTest, ARevisionIsRefusedIfItDoesNotFitBesideThatOfAStalledClient) {
-  context.settings.long_reads.max_memory = 18'000;
-  env.pass(context.settings.long_reads.time_to_send);
-  run_hub();
-  EXPECT_TRUE(last_of(waiter).canceled());
-  EXPECT_TRUE(last_of(waiter).cancel_reason().ends_with("too many requests"));
 }
 
 TEST_F(FullMemoryTest, AClientThatDisconnectsFreesTheMemory) {
@@ -475,31 +447,18 @@ TEST_F(FullMemoryTest, AWaitingWatchLearnsThatItsRevisionWasCompacted) {
   EXPECT_EQ(last_of(waiter).compact_revision(), revision);
 }
 
-TEST_F(FullMemoryTest, WatchesAndRangesTakeTurns) {
-  Reservation range{context.response_memory, 8000};
-  waiter.read_slowly();
-  client.read_all();
-  run_hub();
-  EXPECT_EQ(last_of(waiter).events_size(), 10);
-  EXPECT_FALSE(range.try_acquire(env.now()));
-  EXPECT_LT(env.alarm(), env.now() + std::chrono::seconds{1});
-  waiter.read_all();
-  run_hub();
-  EXPECT_TRUE(range.try_acquire(env.now()));
-}
-
 TEST_F(FullMemoryTest, AWaitingWatchWhoseClientBecomesSlowKeepsNoMemory) {
   waiter.crowd();
   client.read_all();
   run_hub();
-  EXPECT_TRUE(Reservation(context.response_memory, 8000).try_acquire(env.now()));
+  EXPECT_TRUE(memory->try_acquire(8000));
   waiter.leave_room();
   run_hub();
   EXPECT_EQ(last_of(waiter).events_size(), 10);
 }
 
 TEST_F(FullMemoryTest, ASmallRevisionDoesNotWait) {
-  TestCall other{""};
+  TestCall other{"", memory};
   watch(other, "a0", backend.store().keys().revision());
   EXPECT_EQ(last_of(other).events_size(), 1);
 }

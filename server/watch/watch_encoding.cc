@@ -38,7 +38,7 @@ class EventEncoder {
     ++plans_.back().events;
     plans_.back().bytes += bytes;
     response_bytes_ += bytes;
-    return response_bytes_;
+    return kMaxHeadBytes + response_bytes_;
   }
 
   void write(const kv::ChangeEvent& event) {
@@ -57,6 +57,8 @@ class EventEncoder {
   std::vector<Bytes> take_messages() { return std::move(messages_); }
 
  private:
+  static constexpr std::size_t kMaxHeadBytes = 64;
+
   struct MessagePlan {
     std::size_t events;
     std::size_t bytes;

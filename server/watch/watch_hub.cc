@@ -9,7 +9,7 @@
 namespace quorate::server {
 namespace {
 
-// How often the hub tries again to send to slow clients, and to read from a busy store.
+// How often the hub tries again to read from a busy store.
 constexpr Duration kRetryInterval = std::chrono::milliseconds{10};
 
 // Returns whether the member was too busy for a request. The hub then repeats the request later.
@@ -23,7 +23,8 @@ WatchHub::WatchHub(env::Env& env, ServiceContext& context, env::Worker& reader)
       reader_(reader),
       limits_(context.settings.watches),
       streams_(env, context, limits_, watches_, feed_),
-      catch_up_(env, context, watches_, streams_, live_) {
+      catch_up_(env, context, watches_, streams_, live_,
+                [this](std::function<void()> task) { post(std::move(task)); }) {
   actor_ = env_.start_actor("watches", [this] { work(); });
 }
 
@@ -59,7 +60,6 @@ void WatchHub::work() {
     closed_streams_.pop_front();
   }
   const Instant now = env_.now();
-  catch_up_.check_blocked(now);
   const bool more = (knows_permissions() && catch_up_.advance_some()) || !closed_streams_.empty();
   read_history();
   if (env_.now() >= next_store_read_) {
@@ -68,7 +68,7 @@ void WatchHub::work() {
   }
   streams_.end_turn(now);
   const bool idle = watches_.runnable() == 0 && streams_.waiting() == 0 && !rules_changed_;
-  const Instant retry_at = std::max(idle ? catch_up_.next_check(now) : now, now + kRetryInterval);
+  const Instant retry_at = idle ? kNever : now + kRetryInterval;
   actor_->alarm(more ? now : std::min(retry_at, streams_.next_notice()));
   if (limits_.checks_invariants) {
     check_invariants();

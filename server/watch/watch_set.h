@@ -28,7 +28,7 @@
 #include <variant>
 
 #include "quorate/time.h"
-#include "server/calls/response_memory.h"
+#include "server/grpc/response_memory.h"
 #include "server/store/watch_history.h"
 #include "server/watch/watch_table.h"
 
@@ -108,7 +108,7 @@ class Watch {
   Instant last_sent;  // used only by WatchStreams
   // If the next chunk of history is large, WatchCatchUp reserves memory before it reads the chunk.
   bool has_large_chunk = false;
-  std::shared_ptr<Reservation> reservation;
+  rpc::Permit permit;
 
  private:
   friend class WatchSet;

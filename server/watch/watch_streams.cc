@@ -67,11 +67,6 @@ void WatchStreams::end_all(const rpc::Status& why) {
   }
 }
 
-bool WatchStreams::is_slow(WatchStreamId id) const {
-  const rpc::Reply& reply = streams_.at(id).reply;
-  return reply.unsent_bytes() > limits_.unsent_bytes || !reply.has_room();
-}
-
 // ---- Creating watches
 
 void WatchStreams::on_create_request(Stream& stream, Request& request) {
@@ -261,18 +256,23 @@ WatchFormat WatchStreams::format_of(const Watch& watch) const {
   return {response_of(watch.spec.id), watch.spec.prev_kv, watch.spec.fragment};
 }
 
-void WatchStreams::send_events(Watch& watch, const std::vector<Bytes>& messages,
-                               std::size_t events) {
+bool WatchStreams::send_events(Watch& watch, const std::vector<Bytes>& messages, std::size_t events,
+                               const rpc::Permit& permit) {
   QUORATE_ASSERT(!watch.is<Watch::Creating>());
   if (events == 0) {
-    return;
+    return true;
   }
-  const rpc::Reply& reply = streams_.at(watch.spec.stream).reply;
+  const rpc::Reply& reply = reply_of(watch.spec.stream);
+  const auto is_large = [&](const Bytes& each) { return reply.memory().needs_permit(each.size()); };
+  if (!permit && std::ranges::any_of(messages, is_large)) {
+    return false;
+  }
   for (const Bytes& message : messages) {
-    reply.send_paced(message);
+    reply.send(message, permit);
   }
   events_sent_ += events;
   watch.last_sent = env_.now();
+  return true;
 }
 
 // ---- Progress

@@ -51,18 +51,16 @@ class WatchStreams {
   [[nodiscard]] bool contains(WatchStreamId id) const { return streams_.contains(id); }
   [[nodiscard]] std::size_t size() const { return streams_.size(); }
   // Returns whether the client must read more before it may receive events.
-  [[nodiscard]] bool is_slow(WatchStreamId id) const;
-  [[nodiscard]] std::size_t unsent_bytes(WatchStreamId id) const {
-    return streams_.at(id).reply.unsent_bytes();
-  }
-  [[nodiscard]] std::size_t retained_bytes(WatchStreamId id) const {
-    return streams_.at(id).reply.retained_bytes();
-  }
+  [[nodiscard]] bool is_slow(WatchStreamId id) const { return !reply_of(id).has_room(); }
+  [[nodiscard]] const rpc::Reply& reply_of(WatchStreamId id) const { return streams_.at(id).reply; }
+  // What the blocked watches of a stream wait for. WatchCatchUp sets these flags.
+  struct Waits {
+    bool for_room = false;
+    bool for_permit = false;
+  };
+  [[nodiscard]] Waits& waits_of(WatchStreamId id) { return streams_.at(id).waits; }
   [[nodiscard]] const std::string& user_of(WatchStreamId id) const {
     return streams_.at(id).identity.user;
-  }
-  [[nodiscard]] std::size_t max_response_bytes(WatchStreamId id) const {
-    return streams_.at(id).reply.max_message_bytes();
   }
 
   // ---- The queue for reads of the store
@@ -78,8 +76,10 @@ class WatchStreams {
   // ---- Responses
 
   [[nodiscard]] WatchFormat format_of(const Watch& watch) const;
-  // Sends messages that contain this number of events. Requires: the caller has checked is_slow().
-  void send_events(Watch& watch, const std::vector<Bytes>& messages, std::size_t events);
+  // Sends messages that contain this number of events. Sends nothing and returns false if one of
+  // them is large, and `permit` is null. Requires: the caller has checked is_slow().
+  [[nodiscard]] bool send_events(Watch& watch, const std::vector<Bytes>& messages,
+                                 std::size_t events, const rpc::Permit& permit = nullptr);
   [[nodiscard]] std::uint64_t events_sent() const { return events_sent_; }
   // Cancels and removes a watch, but not before the client was notified of its creation.
   void cancel(Watch& watch, const std::string& reason);
@@ -105,6 +105,7 @@ class WatchStreams {
     std::size_t refusals = 0;      // refused requests in `waiting_`
     bool was_cancelled = false;    // the client has canceled a watch
     bool half_closed = false;
+    Waits waits;
   };
   // A watch or a refused request that waits for a read of the store.
   struct PendingResponse {

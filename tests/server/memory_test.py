@@ -173,6 +173,25 @@ def test_lists_of_the_keys_of_a_huge_lease_stay_within_the_budget(cluster):
     assert member.memory() < 256 * MIB
 
 
+def test_many_unread_lists_of_the_keys_of_a_lease_stay_within_the_budget(cluster):
+    member = cluster.start_single("--memory-budget=256MiB")
+    member.call("lease/grant", ID=1, TTL=3600)
+    keys = [key(number).ljust(2000) for number in range(10_000)]
+    put_without_values(member, keys, lease=1)
+    calls = [Call(member, "Lease.LeaseTimeToLive", ID=1, keys=True) for _ in range(30)]
+    wait_until_nothing_more_is_sent(member)
+    assert member.call("lease/timetolive", ID=1)["grantedTTL"] == "3600"
+
+    def listed_keys(call):
+        with contextlib.closing(call.responses()) as responses:
+            return len(next(responses).keys)
+
+    with ThreadPoolExecutor(len(calls)) as threads:
+        assert list(threads.map(listed_keys, calls)) == [len(keys)] * len(calls)
+    print(f"peak of the resident memory: {member.memory() // MIB} MiB")
+    assert member.memory() < 256 * MIB
+
+
 def test_a_large_list_and_a_large_revision_do_not_displace_each_other(cluster):
     member = cluster.start_single("--memory-budget=256MiB")
     size = 100
@@ -210,6 +229,22 @@ def test_many_lists_and_large_revisions_take_turns(cluster):
         listed, deleted = listers.map(listed_pairs, range(rounds)), watchers.map(deleted_pairs, range(rounds))
     assert list(listed) == list(deleted) == [size * KEYS_PER_MIB] * rounds
     assert member.stop() == 0
+
+
+def test_the_kernel_buffers_little_for_clients_that_stop_reading(cluster):
+    member = cluster.start_single("--memory-budget=256MiB")
+    fill(member, range(3 * KEYS_PER_MIB), KEYS_PER_MIB)
+    with contextlib.ExitStack() as pool:
+        for _ in range(10):
+            connection = http.client.HTTPConnection(member.host, member.client_port, TIMEOUT)
+            pool.callback(connection.close)
+            connection.request("POST", "/v3/kv/range", json.dumps({"key": encoded("k"), "range_end": encoded("l")}))
+            connection.sock.recv(1, socket.MSG_PEEK)
+        wait_until_nothing_more_is_sent(member)
+        with open("/proc/net/tcp") as sockets:
+            unsent = [int(row[4].split(":")[0], 16) for row in map(str.split, sockets)
+                      if row[1].endswith(f":{member.client_port:04X}")]
+    assert 0 < max(unsent) < MIB // 4
 
 
 def test_idle_connections_do_not_keep_their_json_responses(cluster):
@@ -279,11 +314,16 @@ def test_a_full_index_raises_nospace_while_the_member_can_still_recover(cluster,
             return txn.request(success=[{"request_put": {"key": each}} for each in keys]).SerializeToString()
 
         requests = itertools.cycle([request() for _ in range(8)]) if key_count else iter(request, None)
-        with pytest.raises(grpc.RpcError) as refusal:
-            for each in requests:
-                send(each, timeout=TIMEOUT)
-    assert "fills the memory of the members; compact the history" in refusal.value.details()
-    until(lambda: "NOSPACE" in member.etcdctl("alarm", "list"), "the alarm is raised")
+
+        def fill_until_alarm():
+            with pytest.raises(grpc.RpcError) as refusal:
+                for each in requests:
+                    send(each, timeout=TIMEOUT)
+            assert "fills the memory of the members; compact the history" in refusal.value.details()
+            return member.call("maintenance/alarm").get("alarms")
+
+        fill_until_alarm()
+        until(fill_until_alarm, "the alarm is raised")
     assert member.metric("quorate_index_memory_bytes") > 0.9 * member.metric("quorate_index_memory_limit_bytes")
     peak = member.memory()
 

@@ -102,11 +102,9 @@ class WatchChecker {
   }
 
   // Checks that a watch was canceled only because a compaction has deleted some of its next events.
-  // SimulatedServer checks whether a member may lack memory.
   void cancel(const WatchAnswer& answer) {
     ended_ = true;
-    if (answer.turned_away || answer.lacks_memory ||
-        (watch_.is_given_up && answer.compacted == 0)) {
+    if (answer.turned_away || (watch_.is_given_up && answer.compacted == 0)) {
       return;
     }
     const std::int64_t next = next_ > 0 ? expected_[next_ - 1].revision + 1 : from_;

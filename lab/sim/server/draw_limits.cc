@@ -39,8 +39,7 @@ void lower_store_limits(LimitLowering lower, kv::StoreLimits& limits) {
   lower.number(limits.read_slice.keys, 1, 8);
   lower.number(limits.read_slice.pairs, 1, 8);
   lower.number(limits.batch_bytes, 1, 5000);
-  lower.bytes(limits.queued_response_bytes);
-  lower.bytes(limits.small_response_bytes);
+  lower.bytes(limits.command_read_bytes);
   lower.number(limits.cached_counts, 1, 8);
   lower.bytes(limits.pages.summary_bytes);
   lower.bytes(limits.pages.record_bytes);
@@ -49,38 +48,36 @@ void lower_store_limits(LimitLowering lower, kv::StoreLimits& limits) {
 }
 
 void lower_read_limits(LimitLowering lower, server::ServiceSettings& limits) {
-  lower.bytes(limits.long_reads.small_response);
-  lower.bytes(limits.long_reads.memory);
-  lower.number(limits.long_reads.waiting_reads, 1, 8);
+  // Only responses of a fixed size stay small, so every other one must be able to get a permit.
+  lower.number(limits.responses.small_bytes, 200, kLargeValueBytes - 1);
+  lower.bytes(limits.responses.large_memory);
+  lower.bytes(limits.responses.call_bytes);
   // With the real time, one slow reader would stop most clients.
-  limits.long_reads.time_to_send = std::chrono::milliseconds{100};
-  lower.milliseconds(limits.long_reads.stall, 500, 3000);
+  limits.responses.stall_timeout = std::chrono::milliseconds{100};
+  lower.milliseconds(limits.responses.stall_timeout, 50, 500);
+  limits.responses.memory_with_index = UINT64_MAX;  // a tiny budget would refuse most responses
+
+  lower.number(limits.long_reads.waiting_reads, 1, 8);
   lower.bytes(limits.long_reads.piece_bytes);
   lower.number(limits.long_reads.short_readers, 1, 3);
 
   lower.number(limits.range_streams.part_keys, 1, 8);
   lower.bytes(limits.range_streams.part_bytes);
-  lower.bytes(limits.range_streams.unsent_bytes);
-  lower.milliseconds(limits.range_streams.stall, 500, 3000);
   lower.milliseconds(limits.range_streams.age_if_compacted, 0, 2000);
 
   lower.number(limits.backups.message_bytes, 1000, 20'000);
-  lower.bytes(limits.backups.unsent_bytes);
-  lower.milliseconds(limits.backups.stall, 500, 3000);
   lower.number(limits.backups.streams, 1, 2);
 
   lower.number(limits.listings.examined_keys, 1, 30);
   lower.bytes(limits.listings.examined_bytes);
   lower.number(limits.listings.entries, 1, 10);
   lower.number(limits.usage_candidates, 2, 16);
-  lower.bytes(limits.large_observed_bytes);
 }
 
 void lower_watch_limits(LimitLowering lower, server::WatchLimits& limits) {
   lower.milliseconds(limits.between_notices, 500, 3000);
   lower.bytes(limits.max_pending_bytes);
   lower.number(limits.early_requests, 3, 8);  // a stream of the operator's script needs three
-  lower.bytes(limits.unsent_bytes);
   lower.bytes(limits.chunk_bytes);
   lower.number(limits.chunk_changes, 1, 30);
   lower.number(limits.round_watches, 1, 3);

@@ -174,7 +174,6 @@ struct WatchAnswer {
   bool turned_away = false;  // canceled, because the client has no valid token
   // The highest revision whose compaction any client had requested when this answer arrived.
   std::int64_t newest_compaction = 0;
-  bool lacks_memory = false;  // canceled, because stalled clients hold the memory of the member
 };
 
 // One watch of a client. A client that resumes after an interruption begins another Watch.

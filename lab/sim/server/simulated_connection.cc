@@ -18,25 +18,30 @@ constexpr std::size_t kMuch = std::size_t{64} << 20U;
 
 // Delivers the answers of all actors after a moment, in the order in which they were sent.
 struct SimulatedExchange::Later final : rpc::ReplyMailbox {
-  explicit Later(simenv::World& its_world) : world(its_world) {}
+  Later(simenv::World& its_world, const rpc::Router& router)
+      : ReplyMailbox(router.response_memory()), world(its_world) {}
   void put(rpc::ReplyTask task) override {
     world.after(kWayBack, [task = std::move(task)] { rpc::deliver(task); });
   }
   simenv::World& world;
 };
 
-SimulatedExchange::SimulatedExchange(simenv::World& world, const std::string& token,
-                                     ExchangeCallbacks callbacks)
-    : world_(world), callbacks_(std::move(callbacks)), post_(std::make_shared<Later>(world)) {
+SimulatedExchange::SimulatedExchange(simenv::World& world, const rpc::Router& router,
+                                     const std::string& token, ExchangeCallbacks callbacks)
+    : world_(world),
+      callbacks_(std::move(callbacks)),
+      post_(std::make_shared<Later>(world, router)) {
   metadata_.token = token;
   line_->receiver = this;
   line_->backlog = std::make_shared<rpc::SendBacklog>(kMuch);
+  line_->room = post_->memory().limits().call_bytes;
 }
 
 SimulatedExchange::~SimulatedExchange() { cancel(); }
 
 // Reports the call to the statistics of the method, as the HTTP server does.
 void SimulatedExchange::begin(const rpc::Method& method) {
+  line_->method = method.path;
   metadata_.needs_leader = method.server_streams && world_.random().one_in(3);
   rpc::MethodCounts::add(method.counts->started, 1);
   on_end([this, counts = method.counts, began = world_.now()](rpc::Code code) {
@@ -66,17 +71,17 @@ void SimulatedExchange::end(rpc::Code code) {
   for (const auto& callback : std::exchange(on_end_, {})) {
     callback(code);
   }
-  line_->backlog->drop_waiting();
+  has_ended_ = true;
+  line_->end();
   held_.clear();
-  line_->unsent.store(0);
-  line_->over.store(true);
-  line_->receiver = nullptr;
+  line_->set_unsent(0);
+  stall_timer_.reset();
   handler_.reset();
 }
 
 bool SimulatedExchange::is_answered() const {
   return has_ended() || std::ranges::any_of(held_, [](const auto& part) {
-           return rpc::message_in(part) == nullptr;
+           return !std::holds_alternative<rpc::Message>(part);
          });
 }
 
@@ -89,20 +94,49 @@ void SimulatedExchange::stall(bool stalls) {
     on_message(part);
   }
   count_unsent();
-  line_->backlog->run_waiting();
+  post_->put({line_, [] {}});  // resumes the senders
 }
 
 void SimulatedExchange::count_unsent() {
   std::size_t bytes = 0;
   for (const rpc::ReplyPart& part : held_) {
-    const Bytes* message = rpc::message_in(part);
-    bytes += message != nullptr ? message->size() : 0;
+    const auto* message = std::get_if<rpc::Message>(&part);
+    bytes += message != nullptr ? message->bytes.size() : 0;
   }
-  line_->unsent.store(bytes);
+  line_->set_unsent(bytes);
   line_->backlog->set_unsent(has_room_ ? bytes : kMuch);
 }
 
+void SimulatedExchange::set_stall_timer() {
+  stall_timer_ = std::make_shared<bool>();
+  world_.after(post_->memory().limits().stall_timeout, [this, alive = std::weak_ptr{stall_timer_}] {
+    if (!alive.expired()) {
+      check_progress();
+    }
+  });
+}
+
+// The client of a stalled call loses its unread messages, and learns of the end when it reads
+// again.
+void SimulatedExchange::check_progress() {
+  const auto progress = line_->check_progress();
+  if (progress == rpc::ReplyChannel::Progress::kReading) {
+    set_stall_timer();
+  } else if (progress == rpc::ReplyChannel::Progress::kStalled) {
+    line_->end();
+    held_.clear();
+    on_reply(rpc::stalled_client());
+  }
+}
+
 void SimulatedExchange::on_reply(rpc::ReplyPart part) {
+  if (const auto* message = std::get_if<rpc::Message>(&part)) {
+    QUORATE_ASSERT(message->permit || !post_->memory().needs_permit(message->bytes.size()),
+                   std::string{line_->method} + " sends a large message without a permit");
+    if (message->permit) {
+      line_->begin_sending(message->permit);
+    }
+  }
   if (stalls_) {
     held_.push_back(std::move(part));
     count_unsent();
@@ -112,8 +146,8 @@ void SimulatedExchange::on_reply(rpc::ReplyPart part) {
 }
 
 void SimulatedExchange::on_message(const rpc::ReplyPart& part) {
-  if (const Bytes* message = rpc::message_in(part)) {
-    callbacks_.message(message->text());
+  if (const auto* message = std::get_if<rpc::Message>(&part)) {
+    callbacks_.message(message->bytes.text());
     return;
   }
   const ExchangeCallbacks callbacks = callbacks_;  // the callback may destroy this object
@@ -149,17 +183,7 @@ std::shared_ptr<Exchange> SimulatedConnection::call(std::string_view path, const
     }
     finished(status);
   };
-  if (path.ends_with("/Watch")) {  // a watch is refused by a message that ends with the reason
-    callbacks.message = [on_overload = on_overload_, path = std::string{path},
-                         reason = server::status_of(server::fault::kTooManyRequests).message,
-                         receive = std::move(callbacks.message)](std::string_view message) {
-      if (message.ends_with(reason)) {
-        on_overload(path);
-      }
-      receive(message);
-    };
-  }
-  auto exchange = std::make_shared<SimulatedExchange>(world_, token, std::move(callbacks));
+  auto exchange = std::make_shared<SimulatedExchange>(world_, router_, token, std::move(callbacks));
   open_.push_back(exchange);
   exchange->begin(*method);
   return exchange;
@@ -169,7 +193,7 @@ std::shared_ptr<Exchange> SimulatedConnection::get_page(const rpc::PageRequest& 
                                                         ExchangeCallbacks callbacks) {
   const rpc::PageHandler* page = router_.find_page(request.path);
   QUORATE_ASSERT(page != nullptr);
-  auto exchange = std::make_shared<SimulatedExchange>(world_, "", std::move(callbacks));
+  auto exchange = std::make_shared<SimulatedExchange>(world_, router_, "", std::move(callbacks));
   open_.push_back(exchange);
   (*page)(request, exchange->reply());
   return exchange;

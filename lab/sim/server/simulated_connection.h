@@ -20,7 +20,8 @@ namespace quorate::storesim {
 // Requires: no simulated thread is running when a function is called.
 class SimulatedExchange final : public Exchange, public rpc::Call, private rpc::ReplyReceiver {
  public:
-  SimulatedExchange(simenv::World& world, const std::string& token, ExchangeCallbacks callbacks);
+  SimulatedExchange(simenv::World& world, const rpc::Router& router, const std::string& token,
+                    ExchangeCallbacks callbacks);
   ~SimulatedExchange() override;
 
   void begin(const rpc::Method& method);
@@ -32,7 +33,7 @@ class SimulatedExchange final : public Exchange, public rpc::Call, private rpc::
   void send_message(const google::protobuf::MessageLite& message) override;
   void half_close() override;
   void cancel() override;
-  [[nodiscard]] bool has_ended() const override { return line_->over.load(); }
+  [[nodiscard]] bool has_ended() const override { return has_ended_; }
   // While a client stalls, its answers count as unsent. Sometimes, its other calls also use all
   // room of its connection.
   void stall(bool stalls) override;
@@ -51,6 +52,8 @@ class SimulatedExchange final : public Exchange, public rpc::Call, private rpc::
  private:
   struct Later;
   void on_reply(rpc::ReplyPart part) override;
+  void set_stall_timer() override;
+  void check_progress();
   void on_message(const rpc::ReplyPart& part);
   void count_unsent();
   void end(rpc::Code code);
@@ -63,6 +66,8 @@ class SimulatedExchange final : public Exchange, public rpc::Call, private rpc::
   std::unique_ptr<rpc::Handler> handler_;
   std::deque<rpc::ReplyPart> held_;
   std::vector<std::function<void(rpc::Code)>> on_end_;
+  std::shared_ptr<bool> stall_timer_;  // its end cancels the timer
+  bool has_ended_ = false;
   bool stalls_ = false;
   bool has_room_ = true;
 };

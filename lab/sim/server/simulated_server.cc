@@ -397,13 +397,11 @@ std::unique_ptr<kv::Store> SimulatedServer::make_store(const StoreSettings& sett
 
 Result<std::unique_ptr<server::ClientPort>> SimulatedServer::open_port(
     const server::ServerConfig& /*config*/, const rpc::Router& router, tls::TlsPort* /*tls*/) {
-  const auto on_overload = [&shared = shared_, refuses_reads = refuses_reads_,
-                            refuses_watches = refuses_watches_](std::string_view path) {
+  const auto on_overload = [&shared = shared_,
+                            refuses_reads = refuses_reads_](std::string_view path) {
     // The simulated clients are too few to overload a member, except for its queues of long reads.
     const bool is_read = path.ends_with("/Range") || path.ends_with("/Txn");
-    const bool is_watch = path.ends_with("/Watch");
-    if (!(is_read && refuses_reads) && !(is_watch && refuses_watches) &&
-        !path.ends_with("/Usage")) {
+    if (!(is_read && refuses_reads) && !path.ends_with("/Usage")) {
       shared.note("a member answers " + std::string{path} + " with `too many requests`");
     }
   };
@@ -443,8 +441,7 @@ void SimulatedServer::adjust_settings(server::ServiceSettings& limits) {
   limits.watches.checks_invariants = true;
   if (setup_.draws_settings) {
     draw_limits(machine_.random(), limits);
-    refuses_reads_ = limits.long_reads.small_response < server::LongReadLimits{}.small_response;
-    refuses_watches_ = refuses_reads_ && limits.long_reads.max_memory < 100 * kLargeValueBytes;
+    refuses_reads_ = limits.responses.small_bytes < rpc::ResponseLimits{}.small_bytes;
   }
 }
 

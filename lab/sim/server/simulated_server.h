@@ -194,7 +194,6 @@ class SimulatedServer final : public simenv::Program,
   bool needs_identity_ = false;  // the member joins, and no other member has reported its id yet
   bool is_stopping_ = false;
   bool refuses_reads_ = false;  // the member has so little memory for long reads that they queue up
-  bool refuses_watches_ = false;               // a few stalled clients can fill all of this memory
   std::optional<Duration> downtime_;           // set by restart()
   SimulatedConnection* connection_ = nullptr;  // the member owns it
   std::function<void(const Error&)> on_store_fault_;

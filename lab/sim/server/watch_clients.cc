@@ -24,12 +24,6 @@ bool is_turned_away(const etcdserverpb::WatchResponse& response) {
           reason == server::reason_of(server::status_of(server::fault::kInvalidToken)));
 }
 
-bool lacks_memory(const etcdserverpb::WatchResponse& response) {
-  return response.canceled() &&
-         response.cancel_reason() ==
-             server::reason_of(server::status_of(server::fault::kTooManyRequests));
-}
-
 void ask_for_progress(Exchange& exchange) {
   etcdserverpb::WatchRequest request;
   request.mutable_progress_request();
@@ -207,8 +201,7 @@ void WatchClients::on_message(Client& client, std::string_view message) {
                      response.compact_revision(),
                      std::exchange(client.fragments, {}),
                      is_turned_away(response),
-                     keys_.newest_compaction(),
-                     lacks_memory(response)};
+                     keys_.newest_compaction()};
   newest_heard_ = std::max(newest_heard_, answer.revision);
   counts_.events += answer.events.size();
   // A refusal has no id, but answers to creations come in the order of their requests.
@@ -235,8 +228,6 @@ void WatchClients::on_answer(Client& client, WatchAnswer answer) {
   if (answer.turned_away) {
     ++counts_.turned_away;
     client.exchange->cancel();
-  } else if (answer.lacks_memory) {
-    client.exchange->cancel();  // the client resumes at the same revision
   } else if (answer.canceled) {
     ++counts_.canceled;
     client.next = answer.compacted;
