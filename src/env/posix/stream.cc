@@ -55,6 +55,14 @@ void notice_when_gone(int socket) {
   ::setsockopt(socket, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
 }
 
+// Lets Linux accept little more than it can send at once. It would otherwise buffer megabytes for a
+// client that has stopped reading. A container's limit counts them, but the program cannot. The
+// data in flight is not limited, so a distant client gets the whole bandwidth.
+void limit_unsent_bytes(int socket) {
+  const int bytes = 128 << 10;
+  ::setsockopt(socket, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
+}
+
 int pending_error(int socket) {
   int number = 0;
   socklen_t size = sizeof number;
@@ -80,6 +88,7 @@ void Connection::adopt(Descriptor socket) {
   socket_ = std::move(socket);
   send_without_delay(socket_.number());
   notice_when_gone(socket_.number());
+  limit_unsent_bytes(socket_.number());
   state_ = SocketState::kOpen;
   watch_for();
 }
