@@ -209,6 +209,18 @@ void warn_of_weak_protection(Logger& log, const ServeOptions& options, const Ser
   }
 }
 
+// The allocator keeps freed memory for half a minute, which saves CPU time. But a growing index or
+// a compaction frees so much in this time that Linux would kill a member in a small container.
+void release_memory_if_scarce(env::Env& env, std::uint64_t budget) {
+  std::uint64_t virtual_pages = 0;
+  std::uint64_t resident_pages = 0;
+  std::istringstream{read_system_file("/proc/self/statm")} >> virtual_pages >> resident_pages;
+  const std::uint64_t margin = std::min(budget / 3, std::uint64_t{1} << 30U);
+  if (resident_pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE)) > budget - margin) {
+    env.release_memory();
+  }
+}
+
 // Runs a member with RocksDB and an HTTP server, and connects it to signals and to systemd.
 class ServerProcess final : private MemberHost {
  public:
@@ -221,14 +233,15 @@ class ServerProcess final : private MemberHost {
     Result<void> folders;
     {
       Member member{env_, log_, *this, options_, config};
-      while (exit_code_ == kRunning) {
-        constexpr timespec kReportInterval{1, 0};
-        const int signal = ::sigtimedwait(&signals, nullptr, &kReportInterval);
+      for (std::uint64_t tick = 1; exit_code_ == kRunning; ++tick) {
+        constexpr timespec kTenthOfASecond{0, 100'000'000};
+        const int signal = ::sigtimedwait(&signals, nullptr, &kTenthOfASecond);
         if (signal > 0 && signal != kWakeSignal && (exit_code_ == kRunning || restarts_)) {
           on_signal(signal, member);
         }
+        release_memory_if_scarce(env_, options_.memory_budget);
         log_.report_drops(env_.now());
-        if (folders) {
+        if (folders && (tick % 10 == 0 || signal > 0)) {
           folders = check_pinned_folders(options_.data_dir, options_.wal_dir, env_.files());
         }
         if (!folders) {
