@@ -22,7 +22,6 @@ from harness.pages import blocks, pages
 ELSEWHERE = ("docs/library/tutorial.md", "docs/library/c-abi.md")
 # tests/server/guide_test.py runs the commands that need several hosts.
 ELSEWHERE += tuple(f"docs/server/{page}.md" for page in (*PAGES, "back-up-etcd"))
-ELSEWHERE += ("docs/server/limits.md",)  # tests/server/memory_test.py runs its loop
 LISTED = re.compile(r"(\./dev mutants|pytest)\b")
 LONG = re.compile(r"\./dev (bench(?= chart| cloud)|fuzz|night|portable|test|transcripts)\b")
 CLIENT = re.compile(r"^(etcdctl|quorate ctl|quorate top) ", re.M)
