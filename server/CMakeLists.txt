@@ -12,7 +12,7 @@ quorate_module(store_rocks
   LINK ${QUORATE_ROCKSDB})
 
 quorate_proto_library()
-quorate_module(server_grpc FOLDERS grpc DEPS server_proto base LINK protobuf::libprotobuf fmt::fmt)
+quorate_module(server_grpc FOLDERS grpc DEPS server_proto env base LINK protobuf::libprotobuf fmt::fmt)
 quorate_module(server_http
   FOLDERS http
   DEPS server_grpc server_proto env base

@@ -162,7 +162,11 @@ void read_store_to_respond(ServiceContext& context, Freshness freshness,
       reply.when_room([repeat] { repeat(nullptr); });
       return;
     }
-    const PlanOrError planned = status.ok() ? plan(*store, now) : status;
+    if (!status.ok()) {
+      reply.finish(status);
+      return;
+    }
+    const PlanOrError planned = plan(*store, now);
     const auto* response = std::get_if<PlannedResponse>(&planned);
     if (response == nullptr) {
       reply.finish(std::get<rpc::Status>(planned));

@@ -66,7 +66,7 @@ class Exchange {
   // Sends a complete response without a body.
   virtual void respond_only(int status, const Headers& fields) = 0;
   // Drops the unsent rest of the response. The client sees a reset stream or a closed connection.
-  virtual void abort() = 0;
+  virtual void reset_call() = 0;
 
   // Returns the number of response bytes that are not sent yet.
   [[nodiscard]] virtual std::size_t unsent() const = 0;

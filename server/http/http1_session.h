@@ -48,7 +48,7 @@ class Http1Session final : public Session {
     void write(rpc::Message part) override;
     void finish(const Headers& trailers) override;
     void respond_only(int status, const Headers& fields) override;
-    void abort() override { session_.owner_.on_timeout(); }
+    void reset_call() override { session_.owner_.on_timeout(); }
     rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) override {
       return session_.owner_.admit_request(bytes, overload);
     }

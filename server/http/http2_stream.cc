@@ -252,7 +252,7 @@ void Http2Stream::finish(const Headers& trailers) {
 }
 
 // After this error code, etcd's clients resume a watch, and do not repeat a write.
-void Http2Stream::abort() {
+void Http2Stream::reset_call() {
   finished_ = true;
   is_aborted_ = true;
   queue_.clear();

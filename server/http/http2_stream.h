@@ -81,7 +81,7 @@ class Http2Stream final : public Exchange {
   void write(rpc::Message part) override;
   void finish(const Headers& trailers) override;
   void respond_only(int status, const Headers& fields) override;
-  void abort() override;
+  void reset_call() override;
   rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) override;
   [[nodiscard]] std::size_t unsent() const override { return queue_.unsent(); }
   [[nodiscard]] std::shared_ptr<rpc::SendBacklog> backlog() const override;

@@ -187,7 +187,7 @@ void ServerCall::check_progress() {
     fail(rpc::stalled_client());
     // The error waits behind the unsent messages. A large one must not keep its memory until then.
     if (channel_->is_sending_large_message()) {
-      exchange_.abort();
+      exchange_.reset_call();
     }
   }
 }
