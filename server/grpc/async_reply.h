@@ -190,9 +190,9 @@ class PendingRequest {
   }
   PendingRequest(const PendingRequest&) = delete;
   PendingRequest& operator=(const PendingRequest&) = delete;
-  ~PendingRequest() { release(); }
+  virtual ~PendingRequest() { *total_ -= bytes_; }
 
-  void release() { *total_ -= std::exchange(bytes_, 0); }
+  virtual void release() { *total_ -= std::exchange(bytes_, 0); }
 
  private:
   const std::shared_ptr<std::atomic<std::size_t>> total_;
@@ -222,7 +222,7 @@ class Reply {
   }
 
   // Stops counting the request as pending, because it now waits for other clients and not for the
-  // server. Requires: runs on the call's actor.
+  // server. Requires: no other thread releases the same ticket.
   void release_ticket() const {
     if (ticket_) {
       ticket_->release();

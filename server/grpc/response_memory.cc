@@ -41,9 +41,18 @@ Permit ResponseMemory::try_acquire(std::size_t bytes) {
 }
 
 void ResponseMemory::acquire(std::string_view method, Waiter waiter) {
+  std::vector<Waiter> left;  // are destroyed without the lock
   {
     const MutexLock lock{mutex_};
-    queues_[method].push_back(std::move(waiter));
+    std::deque<Waiter>& queue = queues_[method];
+    for (Waiter& each : std::exchange(queue, {})) {
+      if (each.has_left()) {
+        left.push_back(std::move(each));
+      } else {
+        queue.push_back(std::move(each));
+      }
+    }
+    queue.push_back(std::move(waiter));
   }
   grant_waiting();
 }

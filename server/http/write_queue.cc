@@ -8,17 +8,25 @@ namespace {
 // A queue that is long for less than this time is a burst, and not an overload.
 constexpr Duration kMaxWriteBurst = std::chrono::seconds{1};
 
-struct PendingWrite {
+class PendingWrite final : public rpc::PendingRequest {
+ public:
   PendingWrite(const PendingTotals& client, const PendingTotals& all, std::size_t bytes)
-      : client_bytes(client.bytes, bytes),
-        client_writes(client.writes, 1),
-        all_bytes(all.bytes, bytes),
-        all_writes(all.writes, 1) {}
+      : PendingRequest(client.bytes, bytes),
+        client_writes_(client.writes, 1),
+        all_bytes_(all.bytes, bytes),
+        all_writes_(all.writes, 1) {}
 
-  rpc::PendingRequest client_bytes;
-  rpc::PendingRequest client_writes;
-  rpc::PendingRequest all_bytes;
-  rpc::PendingRequest all_writes;
+  void release() override {
+    PendingRequest::release();
+    client_writes_.release();
+    all_bytes_.release();
+    all_writes_.release();
+  }
+
+ private:
+  PendingRequest client_writes_;
+  PendingRequest all_bytes_;
+  PendingRequest all_writes_;
 };
 
 }  // namespace
@@ -29,8 +37,7 @@ rpc::RequestTicket WriteQueue::admit(const PendingTotals& client, std::size_t by
     return nullptr;
   }
   ++accepted_;
-  const auto write = std::make_shared<PendingWrite>(client, pending_, bytes);
-  return {write, &write->client_bytes};
+  return std::make_shared<PendingWrite>(client, pending_, bytes);
 }
 
 bool WriteQueue::refuses(const PendingTotals& client, std::uint64_t ahead_in_input, Instant now) {

@@ -145,6 +145,12 @@ void LongReads::begin(LongRead read) {
     for (auto& [reader, initial] : initial_states) {
       *reader = std::move(initial);
     }
+    // An applied write waits only for other clients, so it must not hold up further requests. But
+    // it still holds a view, so very many of them must.
+    constexpr std::size_t kMaxUncountedWrites = 1000;
+    if (!read.repeat && read.reply.calls_waiting() < kMaxUncountedWrites) {
+      read.reply.release_ticket();
+    }
     wait(std::move(read), bytes);
   }
 }

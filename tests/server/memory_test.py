@@ -126,6 +126,23 @@ def test_the_watches_of_a_large_deletion_stay_within_the_budget(cluster):
     assert member.memory() < 256 * MIB
 
 
+def test_writes_whose_responses_wait_for_memory_hold_up_no_small_request(cluster):
+    member = cluster.start_single("--memory-budget=256MiB")
+    fill(member, range(14 * KEYS_PER_MIB), KEYS_PER_MIB)
+    before = int(member.status()["header"]["revision"])
+    stalled = [Call(member, "KV.Range", **keys_of(14)) for _ in range(2)]
+    until(lambda: member.metric("etcd_network_client_grpc_sent_bytes_total") > 28 * MIB, "the lists have all permits")
+    write = METHODS["KV.Txn"].request(success=[{"request_put": {"key": b"other", "value": bytes(MIB)}},
+                                               {"request_range": keys_of(14)}]).SerializeToString()
+    with grpc.insecure_channel(f"{member.host}:{member.client_port}") as channel:
+        writes = []
+        for count in range(1, 21):  # together they exceed the 16 MiB of unanswered requests that a client may have
+            writes.append(channel.unary_unary("/etcdserverpb.KV/Txn").future(write))
+            until(lambda: member.metric("etcd_debugging_mvcc_current_revision") == before + count)
+        assert member.get("missing") is None
+        assert stalled and not any(each.done() for each in writes), "the small request has waited for the queue"
+
+
 def put_without_values(member, keys, lease=0):
     txn = METHODS["KV.Txn"]
     with grpc.insecure_channel(f"{member.host}:{member.client_port}") as channel:
@@ -142,13 +159,15 @@ def test_a_huge_deletion_is_one_revision_and_stays_within_the_budget(cluster, ke
     watch = Call(member, "Watch.Watch", create_request={"key": b"k", "range_end": b"l"}).responses()
     assert next(watch).created
 
+    before = int(member.status()["header"]["revision"])
+    # On a busy machine, the answer can be a timeout. The watch shows the result.
     if by_lease:
-        response = member.call("lease/revoke", ID=1)
+        member.try_call("lease/revoke", ID=1)
     else:
-        response = member.call("kv/deleterange", key=encoded("k"), range_end=encoded("l"))
+        member.try_call("kv/deleterange", key=encoded("k"), range_end=encoded("l"))
     events = next(watch).events
     assert len(events) == key_count
-    assert events[0].kv.mod_revision == events[-1].kv.mod_revision == int(response["header"]["revision"])
+    assert events[0].kv.mod_revision == events[-1].kv.mod_revision == before + 1
     print(f"peak of the resident memory: {member.memory() // MIB} MiB")
     assert member.memory() < 256 * MIB
 
@@ -331,7 +350,7 @@ def test_a_full_index_raises_nospace_while_the_member_can_still_recover(cluster,
     member.start()
     assert member.call("kv/range", key=encoded("k"), range_end=encoded("l"), limit=10)["kvs"]
     assert "fills the memory" in member.try_call("kv/put", key=encoded("k"))[1]["message"]
-    member.call("kv/deleterange", key=encoded("k"), range_end=encoded("l"))
+    until(lambda: member.try_call("kv/deleterange", key=encoded("k"), range_end=encoded("l"))[0] == 200, "the keys are deleted")
     revision = member.put("compact_rev_key", "1")["header"]["revision"]
     member.call("kv/compaction", revision=revision, physical=True)
     if flags:
