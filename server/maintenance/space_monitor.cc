@@ -26,7 +26,7 @@ void layout(auto& io, Is<LimitResponse> auto& v) {
   io("is_known", v.is_known);
   io("bytes", v.limit.bytes);
   io("follows_disk", v.limit.follows_disk);
-  io("index_growth", v.limit.index_growth);
+  io("index_share", v.limit.index_share);
 }
 
 struct LimitRequest {
@@ -43,10 +43,10 @@ std::uint64_t permitted(std::uint64_t bytes) {
 }
 
 std::uint64_t store_size_of(const SpaceLimit& limit) { return permitted(limit.bytes); }
-std::uint64_t index_growth_of(const SpaceLimit& limit) { return limit.index_growth; }
+std::uint64_t index_share_of(const SpaceLimit& limit) { return limit.index_share; }
 
 // The lowest and the highest limits that a silent voter can have.
-constexpr SpaceLimit kNoRoom{.bytes = 1, .index_growth = 0};
+constexpr SpaceLimit kNoRoom{.bytes = 1, .index_share = 0};
 constexpr SpaceLimit kNoLimit{};
 
 }  // namespace
@@ -107,7 +107,7 @@ void SpaceMonitor::check(const DiskSpace& disk, const Status& raft_status) {
             is_rewrite_due_ = schedule_.begin_if_due(loop_.now(), stored->sizes, disk);
           }
           update_own_limit(disk, stored->sizes.used);
-          update_own_index_limit(*stored);
+          observe_index(*stored);
           reclaim(disk, *stored);
           if (backend_.leader() == backend_.self() && !configuration_.voters.empty() &&
               pending_proposals_ == 0) {
@@ -134,7 +134,7 @@ void SpaceMonitor::update_own_limit(const DiskSpace& disk, std::uint64_t used) {
     limit = std::clamp(own_limit_->bytes, limit, without_copy);
   }
   own_limit_ = {settings_.fixed_quota.value_or(limit), !settings_.fixed_quota,
-                own_limit_.value_or(kNoLimit).index_growth};
+                settings_.index_share};
   // The warning ends at a lower size than it begins, so that it is not repeated every second.
   const bool is_low =
       is_nearly_full(limit, is_low_ ? used + used / 8 : used) || !has_room_again(limit, used);
@@ -144,11 +144,9 @@ void SpaceMonitor::update_own_limit(const DiskSpace& disk, std::uint64_t used) {
   }
 }
 
-void SpaceMonitor::update_own_index_limit(const StoredSpace& stored) {
+void SpaceMonitor::observe_index(const StoredSpace& stored) {
   const std::uint64_t index_bytes = stored.index_memory;
   settings_.responses->set_index_bytes(index_bytes);
-  own_limit_->index_growth =
-      index_limit(settings_.index_share, index_bytes, stored.index_growth, stored.is_index_full());
   // The warning begins at 80% and ends at 70%, so that it is not repeated every second.
   const bool is_low = index_bytes > settings_.index_share / 10 * (is_memory_low_ ? 7 : 8);
   if (std::exchange(is_memory_low_, is_low) != is_low) {
@@ -275,13 +273,17 @@ void SpaceMonitor::enforce_majority_limit(const StoredSpace& stored) {
   }
 }
 
-// The growth of the index never falls. So the quota rises whenever a compaction has freed memory.
+// All members have the same index, so the leader compares its own with the majority's share. The
+// growth of the index never falls, so the quota rises whenever a compaction has freed memory.
 void SpaceMonitor::enforce_majority_index_limit(const StoredSpace& stored) {
-  const std::uint64_t at_least = majority_limit(kNoRoom, index_growth_of).limit.index_growth;
-  const auto [deciding_voter, at_most] = majority_limit(kNoLimit, index_growth_of);
-  const std::uint64_t limit = std::clamp(stored.index_quota, at_least, at_most.index_growth);
-  if (is_index_quota_outdated(stored.index_quota, limit, stored.index_growth)) {
-    propose(kv::IndexQuotaRequest{limit});
+  const std::uint64_t at_least = majority_limit(kNoRoom, index_share_of).limit.index_share;
+  const auto [deciding_voter, at_most] = majority_limit(kNoLimit, index_share_of);
+  const kv::IndexQuotaRequest& quota = stored.index_quota;
+  const std::uint64_t share = std::clamp(quota.share, at_least, at_most.index_share);
+  const std::uint64_t limit =
+      index_limit(share, stored.index_memory, stored.index_growth, stored.is_index_full());
+  if (share != quota.share || is_index_quota_outdated(quota.growth, limit, stored.index_growth)) {
+    propose(kv::IndexQuotaRequest{limit, share});
   } else if (stored.is_index_full() && !stored.has_alarm) {
     propose(kv::AlarmRequest{true, {deciding_voter.value(), kv::AlarmKind::kNoSpace}});
   }

@@ -31,7 +31,7 @@ namespace quorate::server {
 struct SpaceLimit {
   std::uint64_t bytes = 0;  // the logical size; 0: no limit
   bool follows_disk = false;
-  std::uint64_t index_growth = UINT64_MAX;  // see Keyspace::index_growth()
+  std::uint64_t index_share = UINT64_MAX;
 };
 
 class SpaceMonitor {
@@ -65,9 +65,9 @@ class SpaceMonitor {
     bool is_clean = false;                    // all compacted changes are removed
     std::uint64_t index_memory = 0;
     std::uint64_t index_growth = 0;
-    std::uint64_t index_quota = UINT64_MAX;
+    kv::IndexQuotaRequest index_quota;
 
-    [[nodiscard]] bool is_index_full() const { return index_growth >= index_quota; }
+    [[nodiscard]] bool is_index_full() const { return index_growth >= index_quota.growth; }
   };
   struct ReportedLimit {
     Instant time;
@@ -81,7 +81,7 @@ class SpaceMonitor {
 
   static StoredSpace read_space(const kv::Store& store);
   void update_own_limit(const DiskSpace& disk, std::uint64_t used);
-  void update_own_index_limit(const StoredSpace& stored);
+  void observe_index(const StoredSpace& stored);
   void reclaim(const DiskSpace& disk, const StoredSpace& stored);
   void replace_snapshot();
   // ---- Only on the leader

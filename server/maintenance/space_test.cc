@@ -33,7 +33,7 @@ class SpaceTest : public ServiceTest {
         kSpaceLimitRequest, [this](NodeId member, const auto&, const auto& done) {
           const std::uint64_t limit = limits.at(member.value());
           Outcome outcome = done_at({});
-          wire::append(outcome.result, true, limit, true, index_limits.at(member.value()));
+          wire::append(outcome.result, true, limit, true, index_shares.at(member.value()));
           done(limit > 0 ? outcome : quorate::refused(Refusal::kTimedOut, ""));
         });
   }
@@ -54,7 +54,7 @@ class SpaceTest : public ServiceTest {
   }
 
   std::map<std::uint64_t, std::uint64_t> limits{{8, 1}, {9, 1}};
-  std::map<std::uint64_t, std::uint64_t> index_limits{{8, UINT64_MAX}, {9, UINT64_MAX}};
+  std::map<std::uint64_t, std::uint64_t> index_shares{{8, UINT64_MAX}, {9, UINT64_MAX}};
   ImmediateEnv at_once;
   env::Worker worker{at_once};
   Defragmenter defragmenter{at_once, backend};
@@ -88,8 +88,8 @@ TEST_F(SpaceTest, AMemberWarnsOnceBeforeItsIndexOutgrowsItsShare) {
 }
 
 TEST_F(SpaceTest, AFullIndexStopsPutsBetweenTwoChecksUntilACompaction) {
-  for (int checks = 0; checks < 2;
-       ++checks) {  // the second one corrects the estimate of the growth
+  // The second check corrects the estimate of the growth.
+  for (int checks = 0; checks < 2; ++checks) {
     check(1000 * kMegabyte);
     while (put("a", 1)) {
       ASSERT_LT(backend.store().index_memory(), kMegabyte / 10 * 11);
@@ -128,10 +128,37 @@ TEST_F(SpaceTest, TheQuotaOfTheIndexFollowsTheMajority) {
   limits[9] = 0;
   check(1000 * kMegabyte, 20);
   EXPECT_TRUE(put("b", 1)) << "the silent voter may have room";
-  index_limits[8] = 0;
+  index_shares[8] = 0;
   check(1000 * kMegabyte, 3);
   EXPECT_TRUE(has_alarm());
   EXPECT_FALSE(put("b", 1));
+}
+
+TEST_F(SpaceTest, ASilentLargeVoterKeepsTheQuotaOfTheIndexRising) {
+  add_other_members(backend.configuration().voters);
+  limits = {{8, 1000 * kMegabyte}, {9, 1000 * kMegabyte}};
+  index_shares = {{8, kMegabyte / 100}, {9, kMegabyte}};
+  put(std::string(kMegabyte / 2, 'a'), 1);
+  check(1000 * kMegabyte, 3);
+  limits[9] = 0;
+  for (int round = 0; round < 10; ++round) {
+    check(1000 * kMegabyte, 5);
+    for (int i = 0; i < 3000; ++i) {
+      ASSERT_TRUE(put("a", 1)) << round;
+    }
+    compact();
+    ASSERT_FALSE(backend.store().clean(SIZE_MAX / 8).value());
+  }
+}
+
+TEST_F(SpaceTest, TheKeyThatAnnouncesCompactionsCannotFillTheIndex) {
+  put(std::string(2 * kMegabyte, 'a'), 1);
+  check(1000 * kMegabyte, 3);
+  for (int puts = 0; put("compact_rev_key", 1); ++puts) {
+    ASSERT_LT(puts, 2000);
+  }
+  compact();
+  EXPECT_TRUE(put("compact_rev_key", 1));
 }
 
 TEST_F(SpaceTest, SmallChangesOfTheFreeSpaceWriteNothing) {

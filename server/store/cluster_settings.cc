@@ -30,7 +30,7 @@ Result<void> ClusterSettings::load(const EngineReader& engine) {
   facts_.clear();
   version_ = {};
   quota_ = 0;
-  index_quota_ = UINT64_MAX;
+  index_quota_ = {};
   const auto stored = engine.get(kSettingsKey);
   QUORATE_RETURN_IF_ERROR(stored);
   if (stored.value()) {
@@ -39,7 +39,8 @@ Result<void> ClusterSettings::load(const EngineReader& engine) {
     in("minor", version_.minor);
     in("commands", version_.commands);
     in("quota", quota_);
-    in("index_quota", index_quota_);
+    in("index_growth", index_quota_.growth);
+    in("index_share", index_quota_.share);
     in.expect_end();
     if (in.failed()) {
       return corrupt(in.error().message);
@@ -107,7 +108,7 @@ void ClusterSettings::set_quota(const QuotaRequest& request) {
 }
 
 void ClusterSettings::set_index_quota(const IndexQuotaRequest& request) {
-  index_quota_ = request.growth;
+  index_quota_ = request;
   store();
 }
 
@@ -134,7 +135,8 @@ std::string_view ClusterSettings::fact(std::string_view name) const {
 
 void ClusterSettings::store() {
   std::string value;
-  wire::append(value, version_.major, version_.minor, version_.commands, quota_, index_quota_);
+  wire::append(value, version_.major, version_.minor, version_.commands, quota_,
+               index_quota_.growth, index_quota_.share);
   pending_.put(std::string{kSettingsKey}, value);
 }
 

@@ -46,8 +46,7 @@ class ClusterSettings {
   [[nodiscard]] MinorVersion cluster_version() const { return version_; }
   // Returns the quota in logical bytes. 0 means no limit.
   [[nodiscard]] std::uint64_t quota() const { return quota_; }
-  // Returns the limit for Keyspace::index_growth().
-  [[nodiscard]] std::uint64_t index_quota() const { return index_quota_; }
+  [[nodiscard]] const IndexQuotaRequest& index_quota() const { return index_quota_; }
   // Returns the value of a fact (command.h), or an empty string if the fact does not exist.
   [[nodiscard]] std::string_view fact(std::string_view name) const;
   [[nodiscard]] const absl::btree_map<std::string, std::string, std::less<>>& facts() const {
@@ -64,7 +63,7 @@ class ClusterSettings {
   absl::btree_set<Alarm> automatic_;  // a subset of `alarms_`
   MinorVersion version_;
   std::uint64_t quota_ = 0;
-  std::uint64_t index_quota_ = UINT64_MAX;
+  IndexQuotaRequest index_quota_;
   absl::btree_map<std::string, std::string, std::less<>> facts_;
   std::uint64_t fact_changes_ = 0;
 };

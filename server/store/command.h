@@ -188,9 +188,11 @@ struct ClusterVersionRequest {
 struct QuotaRequest {
   std::uint64_t bytes = 0;
 };
-// The value of Keyspace::index_growth() from which on the store refuses puts and new leases.
 struct IndexQuotaRequest {
+  // The value of Keyspace::index_growth() from which on the store refuses puts and new leases.
   std::uint64_t growth = UINT64_MAX;
+  // The memory that a majority has for the index. A later leader needs it while a voter is silent.
+  std::uint64_t share = UINT64_MAX;
 };
 // A small value that the servers share, such as the name and URLs of a member. An empty value
 // deletes the fact.

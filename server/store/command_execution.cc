@@ -346,10 +346,10 @@ class CommandExecutor {
 };
 
 StoreRefusal check_admission(const StoreState& state, const StoreCommand& command) {
-  const std::uint64_t cost = cost_of(state.keys.index(), command.request);
+  const std::uint64_t cost = cost_of(state.keys, command.request);
   StoreRefusal refusal = check_alarms(state.settings, command.request, cost);
   if (refusal != StoreRefusal::kCorrupt && cost > 0 &&
-      state.keys.index_growth() >= state.settings.index_quota()) {
+      state.keys.index_growth() >= state.settings.index_quota().growth) {
     refusal = StoreRefusal::kIndexFull;
   }
   if (refusal == StoreRefusal::kNone && state.auth.enabled()) {

@@ -133,7 +133,10 @@ void layout(auto& io, Is<ClusterVersionRequest> auto& v) {
   io("commands", v.commands);
 }
 void layout(auto& io, Is<QuotaRequest> auto& v) { io("bytes", v.bytes); }
-void layout(auto& io, Is<IndexQuotaRequest> auto& v) { io("growth", v.growth); }
+void layout(auto& io, Is<IndexQuotaRequest> auto& v) {
+  io("growth", v.growth);
+  io("share", v.share);
+}
 void layout(auto& io, Is<FactRequest> auto& v) {
   io("name", v.name);
   io("value", v.value);

@@ -94,22 +94,28 @@ class PermissionCheck {
 };
 
 // Kubernetes compacts only after it has written a revision number to this key. If a full store
-// refused this put, its history would never shrink.
-bool announces_compaction(const PutRequest& request) {
+// refused this put, its history would never shrink. The number of such puts between two compactions
+// is limited, so that they cannot exhaust the memory.
+bool announces_compaction(const Keyspace& keys, const PutRequest& request) {
   constexpr std::size_t kMaxDigits = 19;
-  return request.key == "compact_rev_key" && request.value.size() <= kMaxDigits &&
-         !request.ignore_value;
+  constexpr std::size_t kMaxPuts = 1000;
+  if (request.key != "compact_rev_key" || request.value.size() > kMaxDigits ||
+      request.ignore_value) {
+    return false;
+  }
+  const IndexedKey* key = keys.index().find(request.key);
+  return key == nullptr || key->count_changes_after(keys.compacted()) < kMaxPuts;
 }
 
 struct Cost {
-  const KeyIndex& index;
+  const Keyspace& keys;
 
   std::uint64_t operator()(const PutRequest& request) const {
-    if (const IndexedKey* copied = request.ignore_value ? index.find(request.key) : nullptr;
+    if (const IndexedKey* copied = request.ignore_value ? keys.index().find(request.key) : nullptr;
         copied != nullptr && copied->is_live()) {
       return copied->newest().record_size;
     }
-    return announces_compaction(request) ? 0 : request.key.size() + request.value.size();
+    return announces_compaction(keys, request) ? 0 : request.key.size() + request.value.size();
   }
   std::uint64_t operator()(const TxnRequest& request) const {
     return std::max(all(request.success), all(request.failure));
@@ -163,8 +169,8 @@ StoreRefusal check_alarms(const ClusterSettings& settings, const Request& reques
                                                              : StoreRefusal::kNone;
 }
 
-std::uint64_t cost_of(const KeyIndex& index, const Request& request) {
-  return std::visit(Cost{index}, request);
+std::uint64_t cost_of(const Keyspace& keys, const Request& request) {
+  return std::visit(Cost{keys}, request);
 }
 
 }  // namespace quorate::kv

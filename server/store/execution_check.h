@@ -7,6 +7,7 @@
 #include "server/store/auth.h"
 #include "server/store/cluster_settings.h"
 #include "server/store/command.h"
+#include "server/store/keyspace.h"
 #include "server/store/leases.h"
 #include "server/store/refusal.h"
 
@@ -28,6 +29,6 @@ StoreRefusal check_alarms(const ClusterSettings& settings, const Request& reques
 // Returns how many bytes the request may add to the store, as etcd estimates them. Only the larger
 // branch of a transaction counts. The quota never refuses a request that adds 0 bytes.
 // Unlike in etcd, the value that a put with `ignore_value` copies counts, too.
-std::uint64_t cost_of(const KeyIndex& index, const Request& request);
+std::uint64_t cost_of(const Keyspace& keys, const Request& request);
 
 }  // namespace quorate::kv

@@ -32,6 +32,17 @@ const ChangeInfo* IndexedKey::newest_before(Revision next) const {
   return after == first ? nullptr : &*std::prev(after);
 }
 
+std::size_t IndexedKey::count_changes_after(std::int64_t main) const {
+  if (newest_.main <= main) {
+    return 0;
+  }
+  if (older_ == nullptr) {
+    return 1;
+  }
+  const auto first = std::ranges::upper_bound(*older_, main, {}, &ChangeInfo::main);
+  return 1 + static_cast<std::size_t>(older_->end() - first);
+}
+
 std::size_t IndexedKey::memory() const {
   // The slots in the tree and the hash table, and the allocator's rounding.
   constexpr std::size_t kOverhead = 36;

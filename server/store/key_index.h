@@ -68,6 +68,7 @@ class IndexedKey {
   [[nodiscard]] const ChangeInfo* newest_until(std::int64_t main) const {
     return newest_before({main + 1, 0});
   }
+  [[nodiscard]] std::size_t count_changes_after(std::int64_t main) const;
   // Returns the lease to which the key is attached, or 0.
   [[nodiscard]] std::int64_t lease() const { return lease_; }
   void attach(std::int64_t lease) { lease_ = lease; }

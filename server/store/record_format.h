@@ -15,7 +15,7 @@
 namespace quorate::kv {
 
 // The version of this format.
-inline constexpr std::string_view kStoreFormat = "4";
+inline constexpr std::string_view kStoreFormat = "5";
 
 // The first letters of the keys, and the keys that exist only once.
 inline constexpr char kChangeSpace = 'r';  // revision -> change
