@@ -206,7 +206,7 @@ TEST(ServeRetention, InTheModeRevisionItIsANumberOfRevisions) {
 }
 
 TEST(ServeRetention, InvalidDurationsAreRefused) {
-  for (const char* text : {"x", "-1", "-1h", "1d", "h", "1h30", "0.1ms", "9999999999", "1e9h"}) {
+  for (const char* text : {"x", "-1", "-1h", "1w", "h", "1h30", "0.1ms", "9999999999", "1e9h"}) {
     const auto read = parse_auto_compaction("periodic", text);
     ASSERT_FALSE(read.has_value()) << text;
     EXPECT_THAT(read.error().message, HasSubstr("'" + std::string{text} + "'"));

@@ -91,8 +91,14 @@ namespace {
 
 // A hundred years in microseconds. A longer duration would overflow an Instant.
 constexpr double kMaxMicros = 1e6 * 3600 * 24 * 365 * 100;
-constexpr std::array<std::pair<std::string_view, double>, 7> kMicrosecondsIn{
-    {{"ns", 1e-3}, {"us", 1}, {"µs", 1}, {"ms", 1e3}, {"s", 1e6}, {"m", 6e7}, {"h", 3.6e9}}};
+constexpr std::array<std::pair<std::string_view, double>, 8> kMicrosecondsIn{{{"ns", 1e-3},
+                                                                              {"us", 1},
+                                                                              {"µs", 1},
+                                                                              {"ms", 1e3},
+                                                                              {"s", 1e6},
+                                                                              {"m", 6e7},
+                                                                              {"h", 3.6e9},
+                                                                              {"d", 8.64e10}}};
 
 }  // namespace
 

@@ -46,9 +46,9 @@ std::optional<bool> parse_bool(std::string_view text);
 // zero byte means that the range has no end.
 std::string end_of_prefix(std::string prefix);
 
-// Parses a duration in the format of etcd's flags, such as 1h30m or 1.5s, and rounds it to
-// microseconds. Only `0` may have no unit. Returns nullopt if the text is invalid or the duration
-// exceeds a hundred years.
+// Parses a duration in the format of etcd's flags, such as 1h30m or 1.5s, or in days (7d), and
+// rounds it to microseconds. Only `0` may have no unit. Returns nullopt if the text is invalid or
+// the duration exceeds a hundred years.
 std::optional<Duration> parse_duration(std::string_view text);
 
 // Returns the Levenshtein distance: how many characters must be inserted, deleted or replaced to
