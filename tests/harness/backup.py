@@ -6,6 +6,8 @@ import contextlib
 import datetime
 import json
 import random
+import socket
+import threading
 import time
 
 from .cluster import Member, encoded
@@ -25,13 +27,13 @@ def seconds_of(text):
     return datetime.datetime.fromisoformat(text).timestamp()
 
 
-def state_of(member):
+def state_of(member, revision=0):
     """Returns the Entry of each key of a member."""
     def text(kv, field):
         return base64.b64decode(kv.get(field, "")).decode()
 
     return {text(kv, "key"): Entry(text(kv, "value"), *(int(kv.get(field, 0)) for field in Entry._fields[1:]))
-            for kv in member.call("kv/range", **ALL_KEYS).get("kvs", [])}
+            for kv in member.call("kv/range", revision=revision, **ALL_KEYS).get("kvs", [])}
 
 
 class Recorder(Member):
@@ -87,8 +89,42 @@ class Recorder(Member):
 
         until(has_reached, f"the backup reaches revision {revision}")
 
+    def check_files(self):
+        """Runs `verify` for a recorder that has stopped, so the command must only miss the recorder."""
+        assert "no longer follows" in self.error_of("verify", "--command-timeout=2s")
+
     def files(self, pattern):
         return sorted(self.data.glob(f"history-*/{pattern}"))
+
+
+class WatchProxy:
+    """Forwards HTTP/2 to a member. While `is_stuck` is set, it swallows the responses of the watches of all keys."""
+
+    def __init__(self, member):
+        self.member, self.is_stuck, self.watches = member, False, 0
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.client_url = f"http://127.0.0.1:{self.listener.getsockname()[1]}"
+        threading.Thread(target=self._accept, daemon=True).start()
+
+    def _accept(self):
+        while True:
+            near, streams = self.listener.accept()[0], set()
+            far = socket.create_connection((self.member.host, self.member.client_port))
+            for arguments in (near, far, streams, True), (far, near, streams, False):
+                threading.Thread(target=self._forward, args=arguments, daemon=True).start()
+
+    def _forward(self, source, sink, streams, is_from_client):
+        preface_bytes, header_bytes, data_frame = 24, 9, 0
+        with contextlib.suppress(OSError), sink, source.makefile("rb") as frames:
+            sink.sendall(frames.read(preface_bytes if is_from_client else 0))
+            while len(header := frames.read(header_bytes)) == header_bytes:
+                payload, is_data, stream = frames.read(int.from_bytes(header[:3], "big")), header[3] == data_frame, header[5:]
+                # A WatchRequest has a create_request in its field 1, which begins with the range of all keys.
+                if is_from_client and is_data and payload[5:6] == b"\n" and payload[7:13] == b"\n\1\0\x12\1\0":
+                    streams.add(stream)
+                    self.watches += 1
+                if is_from_client or not (self.is_stuck and is_data and stream in streams):
+                    sink.sendall(header + payload)
 
 
 class Model:

@@ -32,7 +32,7 @@ pytestmark = pytest.mark.night
 BAD_VALUES = {"replicas=0": "replicas", "replicas=three": "replicas", "replicaCount=3": "replicaCount",
               "storage.size=8m": "size", "storage.folder=..": "folder", "auth.password=secret": "password",
               "image.repository=": "Set image.repository", "extraArgs={--data-dir=/tmp}": "Remove --data-dir",
-              "extraArgs={--force-new-cluster}": "Remove --force-new-cluster", "backup.retention=7d": "retention",
+              "extraArgs={--force-new-cluster}": "Remove --force-new-cluster", "backup.retention=1w": "retention",
               "initialClusterState=old": "initialClusterState", "restore.enabled=true,restore.at=5": "Set storage.folder",
               "restore.enabled=true,storage.folder=new": "either restore.at or",
               "restore.enabled=true,storage.folder=new,restore.at=5,restore.snapshot=a.db": "either restore.at or",
@@ -464,10 +464,10 @@ def test_a_cluster_with_tls_and_a_password_survives_an_update_and_a_lost_volume(
 
 
 def check_undo(release):
-    release.put("/app/key", "kept")
+    before = release.put("/app/key", "kept")
     release.etcdctl(0, "del --prefix /app/")
     release.wait_for_backup(release.put("other", "value"))
-    release.backup("undo", "/app/ --from 10m", input="yes\n")
+    release.backup("undo", f"/app/ --as-of {before}", input="yes\n")
     assert release.values_of("/app/key") == ["kept"] * 3
 
 

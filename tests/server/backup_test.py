@@ -9,11 +9,12 @@ import shlex
 import shutil
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from harness import ROOT, Cluster, background, encoded, namespaces, output_of, run, until
-from harness.backup import Model, Recorder, moment, seconds_of, state_of
+from harness.backup import Model, Recorder, WatchProxy, moment, seconds_of, state_of
 from harness.certificates import LOCAL, Certificate
 
 night = pytest.mark.night
@@ -239,7 +240,7 @@ def test_the_lag_grows_while_the_cluster_has_no_majority(cluster, backup):
 @pytest.mark.parametrize("is_running", [True, pytest.param(False, marks=night)], ids=["live", "catching_up"])
 def test_a_huge_revision_is_recorded_whole(cluster, model, backup, restores, is_running):
     backup.begin([model.member])
-    for batch in range(8):  # the deletion will have 10 MB, and a request or a fragment has 1.5 MB
+    for batch in range(8):  # the deletion will have 10 MB, and a request has 1.5 MB
         before = model.put_all({f"/huge/{batch}/{number}".ljust(10_000, "x"): "v" for number in range(125)})
     backup.wait_for(before)
     if not is_running:
@@ -253,6 +254,80 @@ def test_a_huge_revision_is_recorded_whole(cluster, model, backup, restores, is_
     backup.wait_for(model.write(1))
     assert backup.intervals() == [[(1, model.revision)]]
     restores.check_at(model, before, deletion)
+
+
+@night
+@with_both
+def test_a_deletion_of_very_many_short_keys_is_recorded(cluster, backup):
+    """etcd needs minutes to split this deletion into fragments. The recorder needs two blocks for it."""
+    member = cluster.start_single("--max-txn-ops=10000")
+    for batch in range(35):
+        member.call("kv/txn", success=[{"request_put": {"key": encoded(f"/{batch:02}{each:04}")}} for each in range(10_000)])
+    backup.begin([member])
+    backup.wait_for_log("recording changes")
+    deletion = int(member.status()["header"]["revision"]) + 1
+    member.try_call("kv/deleterange", key=encoded("/"), range_end=encoded("0"))  # on a busy machine, the answer is a timeout
+    backup.wait_for(deletion)
+    assert "The 0 keys" in backup.do("verify") and "copying" not in backup.log()
+
+
+@night
+@with_both
+@pytest.mark.parametrize("absence", ["stopped", "paused"])
+def test_only_etcd_is_spared_a_long_backlog_by_a_snapshot(cluster, backup, restores, absence):
+    member = cluster.start_single()
+    backup.begin([member])
+    backup.wait_for_log("recording changes")
+    leave, come_back = (backup.stop, backup.launch) if absence == "stopped" else (backup.pause, backup.resume)
+    leave()
+    with ThreadPoolExecutor(16) as pool:
+        list(pool.map(lambda number: member.put(f"/{number % 500}", f"{number:01000}"), range(40_000)))
+    come_back()
+    while backup.files("changes-*") == [] or absence == "stopped" and "recording changes" not in backup.log():
+        member.put("meanwhile", "v")
+    last = int(member.put("last", "v")["header"]["revision"])
+    backup.wait_for(last)
+    assert backup.intervals() == [[(1, last)]] and len(backup.files("snapshot-*")) == 1
+    assert ("copying missed changes" in backup.log()) == member.is_etcd
+    for revision in 20_000, last:
+        restores.check({revision: state_of(member, revision)}, f"--at={revision}")
+
+
+@with_both
+def test_the_snapshots_supply_the_changes_while_the_watch_is_stuck(cluster, model, backup, restores):
+    proxy = WatchProxy(model.member)
+    backup.begin([proxy], "--snapshot-interval=1s")
+    backup.wait_for(model.write(5))
+    proxy.is_stuck = True
+    copied = model.write(10)
+    until(lambda: backup.files(f"snapshot-*0{copied}-*"))
+    assert backup.intervals() == [[(1, copied)]]
+
+    backup.pause()
+    lost = model.write(3)
+    model.compact(kept := model.write(3))
+    later = model.write(5)
+    backup.resume()
+    backup.wait_for(later)
+    assert backup.intervals() == [[(1, copied), (kept, later)]] and proxy.watches == 1
+    assert "gap" in restores.error(f"--at={lost}")
+    restores.check_at(model, copied - 1, kept, kept + 1, later)
+    backup.do("verify")
+
+
+@night
+@with_both
+def test_a_silent_watch_is_replaced_by_a_snapshot_and_not_repeated(cluster, model, backup, restores):
+    proxy = WatchProxy(model.member)
+    backup.begin([proxy])
+    backup.wait_for(model.write(5))
+    proxy.is_stuck = True
+    model.write(5)
+    assert "no longer follows" in backup.error_of("verify", "--command-timeout=2s")
+    until(lambda: "copying missed changes" in backup.log(), timeout=120)
+    backup.wait_for(model.revision)
+    assert backup.intervals() == [[(1, model.revision)]] and proxy.watches == 2
+    restores.check_at(model, model.revision - 1)
 
 
 @with_etcd_at_night
@@ -311,15 +386,16 @@ def test_a_compaction_that_overtakes_the_recorder_leaves_a_listed_gap(cluster, m
     inside = model.write(5)
     after = model.write(5)
     model.compact(after)
+    copied = model.write(5)
     backup.launch()
-    backup.wait_for(after)
+    backup.wait_for(copied)
     backup.wait_for(model.write(10))
     assert backup.intervals() == [[(1, before), (after, model.revision)]]
     assert backup.metric(GAP) > 0 and backup.metric(NEW_HISTORY) == 0
     assert "gap" in backup.do("list")
     for at in inside, moment(model.acknowledged[inside]):
         assert {before, after} <= numbers_in(restores.error(f"--at={at}"))
-    restores.check_at(model, before, after, model.revision)
+    restores.check_at(model, before, after, copied - 1, model.revision)
     backup.do("verify")
 
 
@@ -380,6 +456,8 @@ def test_a_restored_cluster_begins_a_new_history(cluster, model, backup, restore
     backup.wait_for(model.revision, histories=2)
     first = model.revision
     backup.wait_for(model.put("key", "newest"), histories=2)
+    if change == "raised_revision" and model.member.is_etcd:  # only the snapshot has shown the restore
+        first = restored["raised_revision"]
     assert backup.intervals() == [[(1, last)], [(first, model.revision)]]
     noticed = backup.metric(NEW_HISTORY)
     assert noticed > 0
@@ -397,12 +475,13 @@ def test_a_restored_cluster_begins_a_new_history(cluster, model, backup, restore
 
 
 @with_etcd_at_night
-def test_verify_notices_a_cluster_with_other_contents(cluster, model, backup):
+def test_verify_notices_a_stopped_recorder_and_a_cluster_with_other_contents(cluster, model, backup):
     backup.begin([model.member])
     model.put("differs", "one")
     backup.wait_for(model.put("equal", "v"))
-    backup.stop()
     backup.do("verify")
+    backup.stop()
+    backup.check_files()
     replace_data(model.member)
     model.member.put("differs", "two")
     model.member.put("equal", "v")
@@ -442,7 +521,7 @@ def test_retention_keeps_what_its_time_needs_and_the_last_state_of_each_history(
     for revision in first, newest:
         assert restores.check(model.states, new, f"--at={revision}")["revision"] == revision
     assert restores.check(old_states, old)["revision"] == last
-    backup.do("verify")
+    backup.check_files()
 
 
 @pytest.fixture
@@ -478,9 +557,9 @@ def test_a_full_disk_stops_the_backup_and_loses_nothing(cluster, model, backup, 
     backup.wait_for(model.write(5))
     until(lambda: backup.metric(LAG) < 2 and not backup.metric("quorate_backup_snapshot_failing"))
     assert backup.metric(GAP) == backup.metric(NEW_HISTORY) == 0
+    backup.do("verify")
     backup.stop()
     restores.check_at(model, model.revision)
-    backup.do("verify")
 
 
 def record_three_files(model, backup):
@@ -532,7 +611,7 @@ def test_a_damaged_file_is_named_and_never_restored(model, backup, restores):
         if file == changes:
             restores.check_at(model, first - 1)
         file.write_bytes(good)
-    backup.do("verify")
+    backup.check_files()
 
 
 def test_the_recorder_continues_after_a_torn_write(model, backup, restores):
@@ -558,27 +637,30 @@ def values_of(state):
 
 
 @with_etcd_at_night
-def test_undo_brings_back_only_the_deletions_of_its_prefix_and_interval(cluster, model, backup):
+def test_undo_brings_back_the_values_of_its_moment_for_its_prefix_and_interval(cluster, model, backup):
     member = model.member
     model.put_all({f"/app/{number}": "in the snapshot" for number in range(30)})
     backup.begin([member])
-    model.put_all({"/app/1": "changed", "/app/early": "v", "/other": "v"})
+    model.put_all({"/app/1": "changed", "/app/early": "v", "/other": "v", "/app/late": "v"})
     model.put("/app/leased", "v", alive := model.grant())
     model.put("/app/expired", "v", ended := model.grant())
-    model.delete("/app/early")
-    expected = values_of(model.state) | {"/app/2": "second life", "/app/3": "written again"}
-    first = model.delete("/app/")
+    as_of = model.delete("/app/early")
+    expected = values_of(model.state) | {"/app/3": "written again"}
+    model.put_all({"/app/2": "spoiled", "/app/new": "v"})
+    for prefix in "0", "1", "2", "3", "4", "5", "6", "7", "8", "9", "e", "le", "new":
+        model.delete(f"/app/{prefix}")
     model.revoke(ended)
-    model.delete("/other")
-    model.put("/app/2", "second life")
-    last = model.delete("/app/2")
-    model.put_all({"/app/3": "written again", "/app/late": "v"})
+    last = model.delete("/other")
+    model.put("/app/3", "written again")
     backup.wait_for(model.delete("/app/late"))
-    undo = "undo", "/app/", f"--from={first}", f"--to={last}"
+    undo = "undo", "/app/", f"--as-of={as_of}", f"--to={last}"
+    plan = run(*backup.words(*undo), input="").stdout
+    assert len(re.findall("^  /app/", plan, re.M)) == 29
+    assert "older value: 1\n" in plan and "not brought back: 1\n" in plan
     for answer in "", "no\n":
         assert run(*backup.words(*undo), input=answer).returncode == 1
         assert state_of(member) == model.state
-    del expected["/other"]
+    del expected["/other"], expected["/app/late"]
     backup.do(*undo, input="yes\n")
     undone = state_of(member)
     assert values_of(undone) == {key: value for key, value in expected.items() if key not in ("/app/leased", "/app/expired")}
@@ -594,7 +676,7 @@ def test_undo_keeps_a_key_that_is_written_after_its_plan(model, backup, folder):
     backup.begin([model.member])
     model.put_all({"/app/1": "old", "/app/2": "old"})
     backup.wait_for(model.delete("/app/"))
-    words = backup.words("undo", "/app/", f"--from={model.revision}")
+    words = backup.words("undo", "/app/", f"--as-of={model.revision - 1}")
     with (folder / "output").open("w") as output, background(*words, stdin=subprocess.PIPE, stdout=output, stderr=output) as undo:
         until(lambda: "yes" in (folder / "output").read_text())
         model.member.put("/app/1", "new")
@@ -611,7 +693,7 @@ def test_a_key_that_is_too_large_for_undo_does_not_hold_up_the_others(model, bac
     model.member.stop()
     model.member.flags.append("--max-request-bytes=400000")
     model.member.start()
-    assert "--max-request-bytes" in backup.error_of("undo", "/app/", "--from=1h", "--yes")
+    assert "--max-request-bytes" in backup.error_of("undo", "/app/", f"--as-of={model.revision - 1}", "--yes")
     assert values_of(state_of(model.member)) == {"/app/small": "v"}
 
 
@@ -619,8 +701,94 @@ def test_a_key_that_is_too_large_for_undo_does_not_hold_up_the_others(model, bac
 def test_the_commands_warn_if_the_recorder_has_stopped(model, backup):
     backup.begin([model.member])
     backup.stop()
-    for words in ("deletions",), ("undo", "/app/", "--from=1h"):
-        until(lambda: "the recording ends" in run(*backup.words(*words)).stderr)
+    until(lambda: "the recording ends" in run(*backup.words("deletions")).stderr)
+
+
+def test_the_commands_warn_of_times_that_are_only_those_of_a_late_arrival(model, backup):
+    backup.begin([model.member])
+    backup.wait_for(model.put_all({f"/app/{number}": "v" for number in range(30)}))
+    backup.stop()
+    stopped = time.time()
+    until(lambda: time.time() > stopped + 2.1)
+    before = moment(time.time())
+    deletion = model.delete("/app/")
+    after = moment(time.time())
+    backup.launch()
+    backup.wait_for(deletion)
+    for words in (("deletions",), ("changes", f"--from={deletion}"), ("changes", f"--from={before}", f"--to={after}"),
+                  ("undo", "/app/", f"--as-of={before}"), ("undo", "/app/", f"--as-of={deletion - 1}", f"--to={after}")):
+        assert "the recorder was behind" in run(*backup.words(*words), input="").stderr, words
+
+
+def object_of(kind, is_marked=False):
+    """Returns an object as an API server with --storage-media-type=application/json stores it."""
+    metadata = {"deletionTimestamp": "2027-01-01T00:00:00Z"} if is_marked else {}
+    return json.dumps({"kind": kind, "apiVersion": "v1", "metadata": metadata}, separators=(",", ":"))
+
+
+SHOP = [f"/k8s/{key}" for key in ("namespaces/shop", "services/specs/shop/web", "example.com/widgets/shop/a", "secrets/shop/a")]
+NOT_SHOP = [f"/k8s/{key}" for key in ("namespaces/shop2", "secrets/shop2/shop", "example.com/shop/a", "nodes/shop",
+                                      "example.com/namespaces/shop", "example.com/shop/shop2/a")]
+
+
+def create_shop(model):
+    for key in SHOP + NOT_SHOP:
+        model.put(key, object_of("Namespace" if key == SHOP[0] else "Other"))
+    for key in reversed(SHOP):  # the order of the last changes differs from that of the creations
+        model.put(key, model.state[key].value)
+
+
+def in_order_of_creation(state, keys):
+    return sorted(keys, key=lambda key: (state[key].create_revision, -keys.index(key))) == keys
+
+
+def test_the_printed_command_brings_back_a_namespace_from_before_its_marking(model, backup):
+    def printed_command():
+        backup.wait_for(model.revision)
+        command, = re.findall(r"quorate (backup undo .*)", backup.do("deletions"))
+        return run(backup.program, *shlex.split(command), *backup.connection, "--yes")
+
+    backup.begin([model.member])
+    create_shop(model)
+    expected = {key: model.state[key].value for key in SHOP}
+    marking = model.put(SHOP[0], object_of("Namespace", is_marked=True))
+    for key in *NOT_SHOP, *SHOP[1:]:
+        model.delete(key)
+    assert "still deleting the namespace shop" in printed_command().stderr and state_of(model.member) == model.state
+    model.delete(SHOP[0])
+    backup.wait_for(model.revision)
+    assert "marked 1 of these" in run(*backup.words("undo", "--namespace=shop", f"--as-of={marking}"), input="").stderr
+    assert "no longer exists" in run(*backup.words("undo", "/k8s/secrets/", f"--as-of={marking}"), input="").stderr
+    assert "did not exist" in backup.error_of("undo", "--namespace=shoq", f"--as-of={marking}")
+    assert printed_command().stderr == ""
+    state = state_of(model.member)
+    assert values_of(state) == expected and in_order_of_creation(state, SHOP)
+
+
+@with_both
+def test_undo_takes_its_values_from_an_ordinary_snapshot(cluster, model, quorate, folder):
+    def undo(*words, answer=""):
+        return run(quorate, "backup", "undo", folder / "saved.db", f"--endpoints={model.member.client_url}", *words, input=answer)
+
+    create_shop(model)
+    saved = model.put(SHOP[-1], "k8s:enc:aescbc:v1:old:data")
+    expected = values_of(model.state)
+    model.member.etcdctl("snapshot", "save", folder / "saved.db")
+    for key in *SHOP[1:], NOT_SHOP[1]:
+        model.delete(key)
+    asked = undo("/k8s/")
+    assert asked.returncode == 1 and state_of(model.member) == model.state
+    assert f"as of revision {saved}: 4\n" in asked.stdout and "on purpose" in asked.stderr
+    assert "encrypted with aescbc:v1:old;" in asked.stderr and "another cluster" not in asked.stderr
+    assert undo("--namespace=shop", answer="yes\n").returncode == 0
+    del expected[NOT_SHOP[1]]
+    assert values_of(state_of(model.member)) == expected
+    assert "is a file" in undo("/k8s/", "--as-of=2").stderr
+
+    replace_data(model.member)
+    for key in NOT_SHOP * 4:
+        model.member.put(key, "of another cluster")
+    assert "another cluster" in undo("--namespace=shop").stderr
 
 
 @night
@@ -649,7 +817,7 @@ def test_the_recorder_replaces_a_damaged_snapshot_at_its_start(model, backup, re
 
 
 @night
-def test_times_in_the_future_begin_a_new_history(model, backup):
+def test_times_in_the_future_begin_a_new_history_and_are_ambiguous(model, backup, restores):
     backup.begin([model.member])
     backup.wait_for(model.write(5))
     backup.stop()
@@ -657,17 +825,18 @@ def test_times_in_the_future_begin_a_new_history(model, backup):
     last.rename(last.with_name(last.name.rpartition("-")[0] + "-29990101T000000.000Z.zst"))
     backup.launch()
     backup.wait_for(model.write(1), histories=2)
+    assert "--history" in restores.error(f"--at={backup.histories()[1]['intervals'][0]['from']}")
 
 
 @night
-def test_a_revision_that_the_member_refuses_to_send_leaves_a_gap(cluster, backup, restores):
+def test_a_revision_that_the_member_refuses_to_send_is_copied_from_a_snapshot(cluster, backup, restores):
     model = Model(cluster.start_single("--max-response-bytes=4200000", "--max-request-bytes=6000000"))
     backup.begin([model.member])
     backup.stop()
     model.put_all({f"/large/{number}": "v" * 1_000_000 for number in range(5)})
     backup.launch()
     backup.wait_for(model.revision)
-    assert backup.intervals() == [[(1, 1), (2, 2)]]
+    assert backup.intervals() == [[(1, 2)]]
     restores.check_at(model, 2)
 
 
@@ -677,7 +846,7 @@ def test_an_interrupted_undo_can_be_repeated(model, backup):
         model.put_all({f"/app/{batch:02}/{number:03}": str(number) for number in range(125)})
     expected = values_of(model.state)
     backup.wait_for(model.delete("/app/"))
-    undo = "undo", "/app/", f"--from={model.revision}", "--yes"
+    undo = "undo", "/app/", f"--as-of={model.revision - 1}", "--yes"
     with model.member.watch("/app/", range_end=encoded("/app0")) as messages, background(*backup.words(*undo)):
         next(messages)
     backup.do(*undo)

@@ -99,6 +99,26 @@ void warn_of_early_end(ctl::Context& context, const Interval& interval, const Mo
   }
 }
 
+void warn_if_behind(const Moment& moment, const Reached& reached) {
+  if (moment.time && *moment.time - reached.complete_until > kUsualLag) {
+    warn(
+        fmt::format("the recorder was behind at {}, so this time selects revision {}, and misses "
+                    "any changes since {}; give a revision from `quorate backup changes` instead",
+                    describe(moment), reached.revision, describe(reached.complete_until)));
+  }
+}
+
+std::string largest_folders(const std::map<std::string, std::int64_t>& folders, std::size_t limit) {
+  std::vector<std::pair<std::string, std::int64_t>> sorted{folders.begin(), folders.end()};
+  std::ranges::stable_sort(sorted, std::greater{}, [](const auto& each) { return each.second; });
+  sorted.resize(std::min(sorted.size(), limit));
+  std::string text;
+  for (const auto& [name, count] : sorted) {
+    text += fmt::format("  {:>8}  {}\n", count, name.empty() ? "(no folder)" : printable(name));
+  }
+  return text;
+}
+
 std::string scratch_path() {
   const char* folder = std::getenv("TMPDIR");  // NOLINT(concurrency-mt-unsafe)
   return env::join(folder != nullptr && *folder != 0 ? folder : "/tmp",

@@ -1,6 +1,7 @@
 // The commands of `quorate backup`, and the helpers that they share.
 #pragma once
 
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -28,7 +29,9 @@ inline constexpr ctl::Flag kHistoryFlag{"history", 0, ctl::FlagKind::kText, "",
                                         "Use only the history with this name"};
 inline constexpr std::string_view kMomentHelp =
     "A moment is a revision (1234), a time with its zone (2026-12-30T18:23:00Z), or a time before\n"
-    "now (10m).\n";
+    "now (10m, 2d).\n";
+// A recorder that keeps up knows each change within this time.
+inline constexpr auto kUsualLag = std::chrono::seconds{2};
 
 // Returns the value, or ends the command with the error.
 template <class T>
@@ -50,6 +53,10 @@ Moment moment_in(ctl::Context& context, std::string_view flag);
 std::vector<std::string> flaws_of(const History& history);
 // Warns if the interval ends before `to`, or without `to` if its recorder has stopped.
 void warn_of_early_end(ctl::Context& context, const Interval& interval, const Moment& to);
+// Warns if the moment is a time, and a reader that has stopped there may lack earlier changes.
+void warn_if_behind(const Moment& moment, const Reached& reached);
+// Returns a line for each of the `limit` folders with the most keys.
+std::string largest_folders(const std::map<std::string, std::int64_t>& folders, std::size_t limit);
 // Returns a path in the folder for temporary files.
 std::string scratch_path();
 // Returns the text unchanged, or in quotes if it has spaces or unprintable characters.

@@ -17,35 +17,28 @@ ChangeLog::ChangeLog(env::Files& files, const History& history, recordingpb::Sam
       collected_{sample_.revision()},
       written_(collected_) {}
 
-Result<void> ChangeLog::add(etcdserverpb::WatchResponse& response, Time time) {
-  if (response.events().empty()) {
-    return {};
+Result<void> ChangeLog::add(mvccpb::Event event, Time time) {
+  QUORATE_RETURN_IF_ERROR(checker_.add(event));
+  const kv::KeyChange change = change_of(event);
+  add_to_sample(sample_, change);
+  constexpr std::size_t kEventOverheadBytes = 200;
+  collected_bytes_ += kEventOverheadBytes + change.key.size() + change.value_size;
+  // A client can grant an ended lease again with another TTL, and then creates its keys anew.
+  if (change.lease != 0 && (mentioned_leases_.insert(change.lease).second || change.version == 1)) {
+    new_leases_.insert(change.lease);
   }
-  EventChecker checker = checker_;
-  for (const mvccpb::Event& event : response.events()) {
-    QUORATE_RETURN_IF_ERROR(checker.add(event));
+  auto& arrivals = *block_.mutable_arrivals();
+  if (arrivals.empty() || arrivals.rbegin()->time() != milliseconds_of(time)) {
+    arrivals.Add()->set_time(milliseconds_of(time));
   }
-  checker_ = checker;
-  for (const mvccpb::Event& event : response.events()) {
-    const kv::KeyChange change = change_of(event);
-    add_to_sample(sample_, change);
-    constexpr std::size_t kEventOverheadBytes = 200;
-    collected_bytes_ += kEventOverheadBytes + change.key.size() + change.value_size;
-    // A client can grant an ended lease again with another TTL, and then creates its keys anew.
-    if (change.lease != 0 &&
-        (mentioned_leases_.insert(change.lease).second || change.version == 1)) {
-      new_leases_.insert(change.lease);
-    }
-  }
-  recordingpb::Arrival& arrival = *block_.add_arrivals();
-  arrival.set_time(milliseconds_of(time));
-  arrival.mutable_events()->Swap(response.mutable_events());
-  if (!response.fragment()) {
-    checker_.end_revision();
-    collected_.revision = checker_.whole_revision();
-    note_completeness();
-  }
+  *arrivals.rbegin()->add_events() = std::move(event);
   return {};
+}
+
+void ChangeLog::end_revision() {
+  checker_.end_revision();
+  collected_.revision = checker_.whole_revision();
+  note_completeness();
 }
 
 void ChangeLog::add_probe(std::int64_t revision, Time time) {

@@ -1,4 +1,4 @@
-// ChangeLog: turns the responses of a watch into files of changes. It uses no network and no clock.
+// ChangeLog: turns the events of a cluster into files of changes. It uses no network and no clock.
 //
 // An arrival time shows that a change was made before it, but not that nothing else was. So the
 // log also receives probes. When it has the revision of a probe, it notes that it is complete until
@@ -13,7 +13,6 @@
 
 #include <absl/container/flat_hash_set.h>
 
-#include "server/proto/watch.pb.h"
 #include "server/tools/continuous_backup/folder.h"
 
 namespace quorate::backup {
@@ -25,8 +24,10 @@ class ChangeLog {
 
   // ---- These functions only collect the next block.
 
-  // Takes the events out of the response. Fails if a revision is missing.
-  Result<void> add(etcdserverpb::WatchResponse& response, Time time);
+  // Adds an event of the current revision, or of the next one. Fails if a revision is missing.
+  Result<void> add(mvccpb::Event event, Time time);
+  // Notes that the current revision has no further events.
+  void end_revision();
   // Notes that all changes that were made before `time` have at most this revision.
   void add_probe(std::int64_t revision, Time time);
   void add_lease(std::int64_t lease, std::int64_t ttl);

@@ -129,7 +129,7 @@ class RangeFilter {
       if (until_.is_before(change.revision.main, time)) {
         return false;
       }
-      // All fragments of a revision get the time of the first one.
+      // All changes of a revision get the time of the first one.
       current_ = change.revision;
       current_time_ = time;
     }
@@ -293,7 +293,7 @@ Result<void> ChangesWriter::append(Block& block) {
   block.set_history(milliseconds_of(written_.history));
   const std::string content = block.SerializeAsString();
   if (content.size() > FrameReader::kMaxContentBytes) {
-    return invalid("a response of the watch exceeds 256 MiB");
+    return invalid("a block of changes exceeds 256 MiB");
   }
   const std::string_view frame = compressor_.compress(content);
   env::File& file = *written_.open;

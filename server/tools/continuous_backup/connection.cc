@@ -4,11 +4,13 @@
 
 #include <fmt/format.h>
 
+#include "server/proto/maintenance.pb.h"
+
 namespace quorate::backup {
 
 Result<Connection> Connection::open(ctl::Context& context,
                                     const std::vector<std::string>& endpoints) {
-  Connection connection{context, context.make_client(endpoints)};
+  Connection connection{context, endpoints};
   if (const rpc::Status status = context.log_in(*connection.client_); !status.ok()) {
     return connection.error_of(status);
   }
@@ -23,6 +25,14 @@ Result<Probe> Connection::probe() {
   const auto response = call<etcdserverpb::RangeResponse>(kRangePath, request);
   QUORATE_RETURN_IF_ERROR(response);
   return Probe{sent_at, response->header().revision(), response->header().cluster_id()};
+}
+
+bool Connection::is_etcd() {
+  if (!is_etcd_) {
+    using Empty = etcdserverpb::StatusRequest;
+    is_etcd_ = !call<Empty>("/quoratepb.Console/Overview", Empty{});
+  }
+  return *is_etcd_;
 }
 
 Result<void> Connection::call(const char* path, const google::protobuf::Message& request,
@@ -57,6 +67,9 @@ Result<void> Connection::call_all(const char* path, const std::vector<Exchange>&
       continue;
     }
     running.erase(event.call);
+    if (event.status.code == rpc::Code::kDeadlineExceeded) {  // the member may still work on it
+      return error_of(event.status);
+    }
     // The single call renews an expired token, and waits for a new leader.
     if (!event.status.ok()) {
       QUORATE_RETURN_IF_ERROR(call(path, *exchange.request, *exchange.response));

@@ -1,9 +1,10 @@
-// Connection: the calls that the commands of `quorate backup` send to Quorate or etcd. They use
+// Connection: the calls that the commands of `quorate backup` send to Quorate or etcd. They need
 // only etcd's public API.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -48,6 +49,9 @@ class Connection {
   }
 
   Result<Probe> probe();
+  // Returns true unless the member answers a method that only Quorate has.
+  bool is_etcd();
+  [[nodiscard]] const std::vector<std::string>& endpoints() const { return endpoints_; }
   [[nodiscard]] client::ClusterClient& client() { return *client_; }
 
  private:
@@ -56,15 +60,17 @@ class Connection {
     google::protobuf::Message* response;
   };
 
-  Connection(ctl::Context& context, std::unique_ptr<client::ClusterClient> client)
-      : context_(context), client_(std::move(client)) {}
+  Connection(ctl::Context& context, const std::vector<std::string>& endpoints)
+      : context_(context), endpoints_(endpoints), client_(context.make_client(endpoints)) {}
   Result<void> call(const char* path, const google::protobuf::Message& request,
                     google::protobuf::Message& response);
   Result<void> call_all(const char* path, const std::vector<Exchange>& exchanges);
   [[nodiscard]] Error error_of(const rpc::Status& status) const;
 
   ctl::Context& context_;
+  std::vector<std::string> endpoints_;
   std::unique_ptr<client::ClusterClient> client_;
+  std::optional<bool> is_etcd_;
 };
 
 // Each returns the time of the wall clock. Recorded times are rounded so that they stay true.

@@ -77,6 +77,38 @@ int run_list(ctl::Context& context) {
 
 using OnChange = std::function<void(const History&, const kv::KeyChange&, Time)>;
 
+// Warns of the changes that have reached the recorder long after it had last been up to date.
+class LateArrivals {
+ public:
+  void add(std::int64_t revision, Time arrival, Time complete_until) {
+    if (arrival - complete_until <= kUsualLag) {
+      report();
+      return;
+    }
+    if (first_.revision == 0) {
+      first_ = {revision, complete_until};
+    }
+    last_revision_ = revision;
+    last_arrival_ = arrival;
+  }
+
+  void report() {
+    if (first_.revision != 0) {
+      warn(
+          fmt::format("the recorder was behind, so revisions {} to {} have the time of their late "
+                      "arrival; they were made between {} and {}, and maybe far apart",
+                      first_.revision, last_revision_, describe(first_.complete_until),
+                      describe(last_arrival_)));
+    }
+    first_ = {};
+  }
+
+ private:
+  Reached first_;
+  std::int64_t last_revision_ = 0;
+  Time last_arrival_;
+};
+
 // Visits the changes that the arguments select, and calls `on_end` after each interval.
 void visit_selected_changes(ctl::Context& context, const server::OnProgress& progress,
                             const OnChange& on_change,
@@ -96,14 +128,20 @@ void visit_selected_changes(ctl::Context& context, const server::OnProgress& pro
                       place.history->name, describe(interval.from), interval.first_revision + 1));
     }
     previous = &interval;
-    Reached reached{interval.revision_before(from)};
+    Reached reached = interval.position_before(from);
+    LateArrivals late;
     const auto visit = [&](const kv::KeyChange& change, Time time) -> Result<void> {
       if (change.key.starts_with(prefix) && !from.is_after(change.revision.main, time)) {
+        late.add(change.revision.main, time, reached.complete_until);
         on_change(*place.history, change, time);
       }
       return {};
     };
     succeed_or_fail(read_changes(context.env().files(), interval, to, reached, {visit}, progress));
+    late.report();
+    if (to.is_before(interval.last_revision, interval.to)) {
+      warn_if_behind(to, reached);
+    }
     on_end(*place.history);
   }
   warn_of_early_end(context, *previous, to);
@@ -158,53 +196,71 @@ std::string shell_word(const std::string& text) {
   return "$'" + absl::CEscape(text) + "'";
 }
 
-std::string burst_as_json(const std::string& /*folder*/, const History& history,
-                          const Burst& burst) {
+// Returns the command that brings back the state from before the burst.
+std::string undo_command_for(const std::string& folder, const History& history,
+                             const Burst& burst) {
+  std::string keys = shell_word(burst.common_prefix);
+  if (const auto& parent = burst.parent) {
+    const std::string objects = shell_word(parent->prefix_of_objects());
+    if (parent->kind == kubernetes::Parent::Kind::kDefinition) {
+      keys = fmt::format("{} {}", shell_word(parent->key()), objects);
+    } else {
+      keys = fmt::format("{}--namespace {}",
+                         parent->root == kubernetes::kDefaultRoot ? "" : objects + " ",
+                         shell_word(parent->name));
+    }
+  }
+  return fmt::format("quorate backup undo {} {} --as-of {}{} --history {}", shell_word(folder),
+                     keys, burst.first_revision - 1,
+                     burst.is_finished ? fmt::format(" --to {}", burst.last_revision) : "",
+                     history.name);
+}
+
+std::string burst_as_json(const std::string& folder, const History& history, const Burst& burst) {
   return fmt::format(
       R"({{"history":"{}","from":"{}","to":"{}","first_revision":{},"last_revision":{},)"
-      R"("deletions":{},"prefix":"{}"}})"
+      R"("deletions":{},"prefix":"{}","undo":"{}"}})"
       "\n",
       history.name, describe(burst.from), describe(burst.to), burst.first_revision,
-      burst.last_revision, burst.deletions, absl::Base64Escape(burst.common_prefix));
+      burst.last_revision, burst.deletions, absl::Base64Escape(burst.common_prefix),
+      absl::StrReplaceAll(undo_command_for(folder, history, burst),
+                          {{"\\", "\\\\"}, {"\"", "\\\""}}));
 }
 
 std::string burst_as_text(const std::string& folder, const History& history, const Burst& burst) {
   constexpr std::size_t kShownFolders = 5;
   const std::string pace =
       burst.to == burst.from ? "at once" : "within " + ctl::human_duration(burst.to - burst.from);
-  std::string text =
-      fmt::format("{}: {} keys were deleted {}\n", describe(burst.from), burst.deletions, pace);
-  std::vector<std::pair<std::string, std::int64_t>> folders{burst.folders.begin(),
-                                                            burst.folders.end()};
-  std::ranges::stable_sort(folders, std::greater{}, [](const auto& each) { return each.second; });
-  folders.resize(std::min(folders.size(), kShownFolders));
-  for (const auto& [name, count] : folders) {
-    text += fmt::format("  {:>8}  {}\n", count, name.empty() ? "(no folder)" : printable(name));
+  std::string what = fmt::format("{} keys were deleted {}", burst.deletions, pace);
+  if (burst.parent) {
+    what = fmt::format("{} {} deleted; {}", burst.parent->describe(),
+                       burst.is_finished ? "was" : "is still being", what);
   }
-  return text + fmt::format("  quorate backup undo {} {} --from {} --to {} --history {}\n",
-                            shell_word(folder), shell_word(burst.common_prefix),
-                            burst.first_revision, burst.last_revision, history.name);
+  return fmt::format("{}: {}\n{}  {}\n", describe(burst.from), what,
+                     largest_folders(burst.folders, kShownFolders),
+                     undo_command_for(folder, history, burst));
 }
 
 int run_deletions(ctl::Context& context) {
   const auto format = prints_json(context) ? burst_as_json : burst_as_text;
   const std::int64_t at_least = context.arguments().number("at-least");
-  BurstFinder finder{at_least};
+  auto finder = std::make_unique<BurstFinder>(at_least);
   bool has_found = false;
   visit_selected_changes(
       context, ctl::ProgressLine{},
       [&](const History& /*history*/, const kv::KeyChange& change, Time time) {
-        finder.add(change, time);
+        finder->add(change, time);
       },
       [&](const History& history) {
-        for (const Burst& burst : finder.finish()) {
+        for (const Burst& burst : std::move(*finder).finish()) {
           context.output().write(format(context.words()[0], history, burst));
           has_found = true;
         }
+        finder = std::make_unique<BurstFinder>(at_least);
       });
   if (!has_found && !prints_json(context)) {
     context.output().write(
-        fmt::format("The number of keys never fell by {} or more. `quorate backup changes` shows "
+        fmt::format("The number of keys never fell by {} or more. `--at-least 1` shows "
                     "single deletions.\n",
                     at_least));
   }
@@ -232,7 +288,7 @@ ctl::CtlCommand changes_command() {
 ctl::CtlCommand deletions_command() {
   return {"deletions",
           "<folder> [prefix]",
-          "Point out mass deletions",
+          "Point out mass deletions, and deleted namespaces of Kubernetes",
           {kFromFlag,
            kToFlag,
            kHistoryFlag,

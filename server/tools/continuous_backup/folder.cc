@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 #include <tuple>
+#include <utility>
 
 #include <absl/strings/str_join.h>
 #include <fmt/format.h>
@@ -93,18 +94,17 @@ const SnapshotFile& Interval::snapshot_for(const Moment& moment) const {
   return *newest_until(snapshots, moment);
 }
 
-std::int64_t Interval::revision_before(const Moment& moment) const {
-  if (moment.revision) {
-    return std::clamp(*moment.revision - 1, first_revision, last_revision);
-  }
-  std::int64_t revision = first_revision;
+Reached Interval::position_before(const Moment& moment) const {
+  Reached position{first_revision, from};
+  Time previous = from;
   for (const ChangesFile& file : changes) {
     if (!moment.is_after(file.last, file.time)) {
       break;
     }
-    revision = file.last;
+    // The time of a file can be that of a late arrival. A reader reads the last file again.
+    position = {file.last, std::exchange(previous, file.time)};
   }
-  return revision;
+  return position;
 }
 
 std::int64_t History::highest_revision() const {
@@ -215,6 +215,19 @@ Result<std::vector<Place>> find_places(const std::vector<History>& histories, co
   if (names.size() > 1 && (from.revision || to.revision)) {
     return invalid(fmt::format("several histories have these revisions; choose {} with --history",
                                absl::StrJoin(names, " or ")));
+  }
+  // The times of two histories overlap if the recorder's clock was set back.
+  for (const Moment& moment : {from, to}) {
+    names.clear();
+    for (const auto& [history, interval] : places) {
+      if (moment.time && interval->from <= *moment.time && *moment.time <= interval->to) {
+        names.insert(history->name);
+      }
+    }
+    if (names.size() > 1) {
+      return invalid(fmt::format("several histories have the time {}; choose {} with --history",
+                                 describe(moment), absl::StrJoin(names, " or ")));
+    }
   }
   return places;
 }

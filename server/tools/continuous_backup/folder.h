@@ -29,8 +29,8 @@ struct Interval {
 
   // Returns the newest snapshot that contains no change after the moment, or else the first one.
   [[nodiscard]] const SnapshotFile& snapshot_for(const Moment& moment) const;
-  // Returns a revision after which all changes from this moment on follow.
-  [[nodiscard]] std::int64_t revision_before(const Moment& moment) const;
+  // Returns a position after which all changes from this moment on follow.
+  [[nodiscard]] Reached position_before(const Moment& moment) const;
 };
 
 struct History {
@@ -67,7 +67,7 @@ struct Place {
   const Interval* interval = nullptr;
 };
 // Returns the intervals that overlap the span from `from` to `to`, the oldest first. If there is
-// none, the error names the nearest restorable points. A revision must select a single history.
+// none, the error names the nearest restorable points. Each moment must select one history.
 Result<std::vector<Place>> find_places(const std::vector<History>& histories, const Moment& from,
                                        const Moment& to);
 

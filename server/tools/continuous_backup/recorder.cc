@@ -2,12 +2,13 @@
 
 #include <algorithm>
 #include <csignal>
-#include <tuple>
+#include <utility>
 
-#include <absl/cleanup/cleanup.h>
 #include <fmt/format.h>
 
 #include "server/proto/lease.pb.h"
+#include "server/proto/watch.pb.h"
+#include "server/tools/continuous_backup/sample.h"
 
 namespace quorate::backup {
 namespace {
@@ -20,7 +21,10 @@ using Verdict = Continuity::Verdict;
 constexpr Duration kFlushInterval = 100ms;
 constexpr Duration kProbeInterval = 500ms;
 constexpr Duration kStatusInterval = 5s;
-constexpr Duration kRetryPause = 500ms;
+constexpr Duration kMaxRetryPause = 2min;
+// etcd scans the whole backlog of a watch for each 1,000 revisions that it sends, and blocks its
+// writes meanwhile. Above this backlog, a snapshot disturbs it less.
+constexpr std::int64_t kMaxEtcdBacklog = 20'000;
 // The recorder leaves a member whose watch is silent this long, although the cluster has changed.
 constexpr Duration kMaxWatchSilence = 1min;
 // If the clock is set back further, a new history begins, because times would become ambiguous.
@@ -28,21 +32,6 @@ constexpr Duration kMaxClockStep = 1min;
 constexpr Duration kMaxFileAge = 1h;
 constexpr std::size_t kMaxBlockBytes = std::size_t{2} << 20U;
 constexpr std::uint64_t kMaxFileBytes = std::uint64_t{64} << 20U;
-
-client::CallRequest watch_request(std::int64_t after) {
-  pb::WatchRequest request;
-  pb::WatchCreateRequest& create = *request.mutable_create_request();
-  create.set_key(std::string(1, '\0'));
-  create.set_range_end(std::string(1, '\0'));
-  create.set_start_revision(after + 1);
-  create.set_fragment(true);
-  client::CallRequest call;
-  call.path = "/etcdserverpb.Watch/Watch";
-  call.message = request.SerializeAsString();
-  call.is_stream = true;
-  call.needs_leader = true;
-  return call;
-}
 
 // Returns whether the changes after the last snapshot would make a restore slow.
 bool has_many_changes(const Interval& interval) {
@@ -55,23 +44,30 @@ bool has_many_changes(const Interval& interval) {
   return bytes > std::max(4 * snapshot.bytes, kMinBytes);
 }
 
+void log_gap(server::Logger& log, std::int64_t after, std::int64_t before,
+             const std::string& reason) {
+  log.warn("the backup has a gap",
+           {{"after-revision", after}, {"before-revision", before}, {"reason", reason}});
+}
+
 }  // namespace
 
 // The state of one watch.
 struct Recorder::Session {
   Connection& connection;
+  Watch& watch;
   const History history;
   const std::uint64_t cluster_id;
-  ChangeLog changes;
-  Instant last_progress;
+  std::unique_ptr<ChangeLog> changes;
+  std::int64_t copied_until = 0;  // a snapshot has supplied the changes up to this revision
+  Instant last_progress = {};
   Instant next_flush = {};
   Instant next_probe = {};
   Instant next_status = {};
   Instant finish_file_at = Instant::max();
   ClusterStatus status = {};
   std::unique_ptr<SnapshotJob> job = {};
-  std::optional<TakenSnapshot> snapshot = {};  // waits until the changes have reached its revision
-  bool is_writable = true;                     // false if the collected changes must not be written
+  bool is_writable = true;  // false if the collected changes must not be written
 };
 
 Recorder::Recorder(ctl::Context& context, RecorderOptions options,
@@ -113,6 +109,7 @@ void Recorder::run() {
   }
   for (std::size_t next = 0; !is_stopping_;) {
     const std::string& endpoint = endpoints[next % endpoints.size()];
+    has_answered_ = false;
     const Result<void> followed = recovered.and_then([&] { return follow(endpoint); });
     // The open file is finished at once, so that a copy of the folder gets the last changes of a
     // lost cluster.
@@ -125,7 +122,11 @@ void Recorder::run() {
                   {{"endpoint", endpoint}, {"error", followed.error().message}});
       }
       ++next;
-      wait_until(env_.now() + kRetryPause);
+      // A member that has answered may still be working on the request that has failed.
+      wait_until(env_.now() + (has_answered_ ? retry_pause_ : kFirstRetryPause));
+      if (has_answered_) {
+        retry_pause_ = std::min(2 * retry_pause_, kMaxRetryPause);
+      }
     }
   }
   log_.info("the backup has stopped", {{"revision", status_.revision.load()}});
@@ -133,109 +134,116 @@ void Recorder::run() {
 
 // ---- Connecting
 
-// Returns without an error after a signal, and after the first snapshot of an interval.
+// Records changes until a signal or a failure. Also returns if it must wait for a snapshot.
 Result<void> Recorder::follow(const std::string& endpoint) {
   auto connection = Connection::open(context_, {endpoint});
   QUORATE_RETURN_IF_ERROR(connection);
-  QUORATE_RETURN_IF_ERROR(connection->probe());
+  const auto probe = connection->probe();
+  QUORATE_RETURN_IF_ERROR(probe);
+  has_answered_ = true;
   const History* history = current_history();
-  if (history == nullptr) {
-    return begin_interval(*connection, {});
-  }
-  const auto continuity = resume(*connection, endpoint, *history);
-  QUORATE_RETURN_IF_ERROR(continuity);
-  if (continuity->verdict == Verdict::kContinues) {
-    return {};
-  }
-  return begin_interval(*connection, *continuity);
-}
-
-// Records changes until a signal or a failure, if the cluster continues the history.
-Result<Continuity> Recorder::resume(Connection& connection, const std::string& endpoint,
-                                    const History& history) {
-  if (const Time end = history.intervals.back().to; end > now_rounded_up(env_) + kMaxClockStep) {
-    return Continuity{Verdict::kReplaced,
-                      fmt::format("only the recorder's clock was set back from {}", describe(end))};
-  }
-  auto sample = read_last_sample(env_.files(), history);
-  if (!sample && sample.error().code == ErrorCode::kCorrupt) {
-    return Continuity{Verdict::kUnknown, sample.error().message};
-  }
-  QUORATE_RETURN_IF_ERROR(sample);
-
-  // The comparison follows the start of the watch. So it is about the cluster that sends the
-  // events.
-  while (next_event(0s)) {  // those of an earlier connection
-  }
-  const client::CallId watch = connection.client().begin(watch_request(sample->revision()), queue_);
-  const absl::Cleanup cancel = [&] { connection.client().cancel(watch); };
-  const auto created = next_event(context_.command_timeout());
-  if (!created) {
-    return invalid("the member has not answered the watch");
-  }
-  auto continuity = check_continuity(connection, *sample);
-  if (!continuity || continuity->verdict != Verdict::kContinues) {
-    return continuity;
-  }
-  if (unwatchable_revision_ == sample->revision() + 1) {
-    return Continuity{Verdict::kUnknown, fmt::format("revision {} exceeds --max-response-bytes",
-                                                     unwatchable_revision_)};
-  }
-
-  Session session{connection, history, sample->cluster_id(),
-                  ChangeLog{env_.files(), history, *sample}, env_.now()};
-  QUORATE_RETURN_IF_ERROR(receive(session, *created));
-  log_.info(
-      "recording changes",
-      {{"endpoint", endpoint}, {"history", history.name}, {"after-revision", sample->revision()}});
-  has_written_ = true;
-  const Result<void> recorded = record(session);
-  // The cluster may be lost, so the changes that have already arrived are saved in any case.
-  if (session.is_writable) {
-    std::optional<client::CallEvent> event = next_event(0s);
-    while (event && receive(session, *event) && session.changes.collected_bytes() < kMaxFileBytes) {
-      event = next_event(0s);
-    }
-    leases_without_ttl_.merge(session.changes.take_new_leases());
-    if (session.changes.flush()) {
-      status_.revision = session.changes.written().revision;
+  const std::int64_t recorded = history == nullptr ? 0 : history->highest_revision();
+  if (history != nullptr && unwatchable_revision_ != recorded + 1 &&
+      (probe->revision - recorded <= kMaxEtcdBacklog || !connection->is_etcd())) {
+    const auto watch = start_watch(*connection, recorded);
+    QUORATE_RETURN_IF_ERROR(watch);
+    recordingpb::Sample sample;
+    const auto continuity = compare(*connection, sample);
+    QUORATE_RETURN_IF_ERROR(continuity);
+    if (continuity->verdict == Verdict::kContinues) {
+      Session session{*connection, **watch, *history, sample.cluster_id(),
+                      std::make_unique<ChangeLog>(env_.files(), *history, sample)};
+      return record(session);
     }
   }
-  QUORATE_RETURN_IF_ERROR(recorded);
-  return continuity;
-}
-
-// Takes the snapshot with which a new history begins, or with which a gap ends.
-Result<void> Recorder::begin_interval(Connection& connection, const Continuity& continuity) {
   if (env_.now() < next_snapshot_allowed_) {
     wait_until(std::min<Instant>(next_snapshot_allowed_, env_.now() + kStatusInterval));
     return {};
   }
-  const auto job = start_snapshot(connection);
+  return follow_from_snapshot(*connection, probe->revision);
+}
+
+// Watches from the cluster's current `revision`, and takes everything before it from a snapshot.
+Result<void> Recorder::follow_from_snapshot(Connection& connection, std::int64_t revision) {
+  const auto watch = start_watch(connection, revision);
+  QUORATE_RETURN_IF_ERROR(watch);
+  recordingpb::Sample sample;
+  const auto continuity = compare(connection, sample);
+  QUORATE_RETURN_IF_ERROR(continuity);
+  std::optional<Reached> recorded;
+  if (continuity->verdict != Verdict::kReplaced) {
+    recorded = {current_history()->highest_revision(), status_.complete_until};
+  }
+  const auto job = start_snapshot(connection, recorded);
   QUORATE_RETURN_IF_ERROR(job);
-  while (!(*job)->is_done() && !is_stopping_) {
-    wait_until(env_.now() + 10ms);
+  while (!(*job)->is_done()) {
+    QUORATE_RETURN_IF_ERROR(postpone_messages(**watch, 10ms));
   }
-  if (is_stopping_) {
-    return {};
-  }
+  // If the connection was lost, the watch and the snapshot may come from different clusters.
+  (*watch)->discard_if_ended();
   auto snapshot = end_snapshot(**job);
   QUORATE_RETURN_IF_ERROR(snapshot);
 
+  const bool continues = continuity->verdict == Verdict::kContinues;
+  const Result<History> history =
+      continues ? Result<History>{*current_history()} : begin_interval(*snapshot, *continuity);
+  QUORATE_RETURN_IF_ERROR(history);
+  if (!continues) {
+    sample = snapshot->header.sample();
+  }
+  Session session{connection, **watch, *history, sample.cluster_id(),
+                  std::make_unique<ChangeLog>(env_.files(), *history, sample)};
+  has_written_ = true;
+  QUORATE_RETURN_IF_ERROR(use_snapshot(session, std::move(*snapshot)));
+  return record(session);
+}
+
+// Waits for the member's first answer, so that a later comparison is about the cluster that sends
+// the events. If the watch stays silent, probe() notices it.
+Result<std::unique_ptr<Watch>> Recorder::start_watch(Connection& connection, std::int64_t after) {
+  while (next_event(0s)) {  // those of an earlier watch
+  }
+  auto watch =
+      std::make_unique<Watch>(connection.client(), queue_, after, env_.files(), options_.folder);
+  QUORATE_RETURN_IF_ERROR(postpone_messages(*watch, context_.command_timeout()));
+  return watch;
+}
+
+// Finds out whether the cluster continues the current history, and sets `sample` if it does.
+Result<Continuity> Recorder::compare(Connection& connection, recordingpb::Sample& sample) {
+  const History* history = current_history();
+  if (history == nullptr) {
+    return Continuity{Verdict::kReplaced};
+  }
+  if (const Time end = history->intervals.back().to; end > now_rounded_up(env_) + kMaxClockStep) {
+    return Continuity{Verdict::kReplaced,
+                      fmt::format("only the recorder's clock was set back from {}", describe(end))};
+  }
+  auto last = read_last_sample(env_.files(), *history);
+  if (!last && last.error().code == ErrorCode::kCorrupt) {
+    return Continuity{Verdict::kUnknown, last.error().message};
+  }
+  QUORATE_RETURN_IF_ERROR(last);
+  sample = std::move(*last);
+  return check_continuity(connection, sample);
+}
+
+// Publishes the snapshot with which a gap ends, or a new history begins. Returns its history.
+Result<History> Recorder::begin_interval(TakenSnapshot& snapshot, const Continuity& continuity) {
   const History* history = current_history();
   std::string reason = continuity.reason;
   if (continuity.verdict == Verdict::kUnknown) {
     const std::int64_t recorded = history->highest_revision();
-    const recordingpb::Sample& sample = snapshot->header.sample();
+    const recordingpb::Sample& sample = snapshot.header.sample();
     const bool has_same_id =
         !last_snapshot_ || last_snapshot_->sample().cluster_id() == sample.cluster_id();
-    if (snapshot->raised_to > recorded) {
-      reason = fmt::format("a restore has raised its revision to {}", snapshot->raised_to);
+    if (snapshot.raised_to > recorded) {
+      reason = fmt::format("a restore has raised its revision to {}", snapshot.raised_to);
     } else if (has_same_id && sample.revision() > recorded) {
-      log_.warn("the backup has a gap", {{"after-revision", recorded},
-                                         {"before-revision", sample.revision()},
-                                         {"reason", reason}});
-      return publish(*snapshot, *history);
+      log_gap(log_, recorded, sample.revision(), reason);
+      History continued = *history;
+      QUORATE_RETURN_IF_ERROR(publish(snapshot, continued));
+      return continued;
     }
   }
   if (history != nullptr) {
@@ -243,26 +251,46 @@ Result<void> Recorder::begin_interval(Connection& connection, const Continuity& 
               {{"reason", reason}});
   }
   // The names keep the order of the histories, even if the clock was set back.
-  Time began = time_of(snapshot->header.time());
+  Time began = time_of(snapshot.header.time());
   if (!histories_.empty()) {
     began = std::max(began, histories_.back().began + 1ms);
   }
-  const History created = history_at(options_.folder, began);
+  History created = history_at(options_.folder, began);
   QUORATE_RETURN_IF_ERROR(env_.files().make_directory(created.path));
   QUORATE_RETURN_IF_ERROR(env_.files().sync_directory(options_.folder));
   leases_without_ttl_.clear();
   unwatchable_revision_ = 0;
-  return publish(*snapshot, created);
+  QUORATE_RETURN_IF_ERROR(publish(snapshot, created));
+  return created;
 }
 
 // ---- Recording
 
 Result<void> Recorder::record(Session& session) {
-  while (!is_stopping_) {
-    if (const auto event = next_event(std::max(session.next_flush - env_.now(), Duration{0}))) {
-      QUORATE_RETURN_IF_ERROR(receive(session, *event));
+  log_.info("recording changes", {{"endpoint", session.connection.endpoints()[0]},
+                                  {"history", session.history.name},
+                                  {"after-revision", session.changes->revision()}});
+  has_written_ = true;
+  session.last_progress = env_.now();
+  Result<void> recorded = record_until_failure(session);
+  // The cluster may be lost, so the changes that have already arrived are saved in any case.
+  if (session.is_writable && !session.changes->is_inside_revision()) {
+    while (session.changes->collected_bytes() < kMaxFileBytes &&
+           receive_next(session, 0s).value_or(false)) {
     }
-    if (env_.now() < session.next_flush && session.changes.collected_bytes() < kMaxBlockBytes) {
+    leases_without_ttl_.merge(session.changes->take_new_leases());
+    if (session.is_writable && session.changes->flush()) {
+      status_.revision = session.changes->written().revision;
+    }
+  }
+  return recorded;
+}
+
+Result<void> Recorder::record_until_failure(Session& session) {
+  while (!is_stopping_) {
+    QUORATE_RETURN_IF_ERROR(
+        receive_next(session, std::max(session.next_flush - env_.now(), Duration{0})));
+    if (env_.now() < session.next_flush && session.changes->collected_bytes() < kMaxBlockBytes) {
       continue;
     }
     session.next_flush = env_.now() + kFlushInterval;
@@ -280,8 +308,28 @@ Result<void> Recorder::record(Session& session) {
   return write_changes(session);
 }
 
-Result<void> Recorder::receive(Session& session, const client::CallEvent& event) {
+// Returns false if no message has arrived within the timeout.
+Result<bool> Recorder::receive_next(Session& session, Duration timeout) {
+  if (session.watch.has_postponed()) {
+    QUORATE_RETURN_IF_ERROR(postpone_messages(session.watch, 0s));
+    const auto message = session.watch.take_postponed();
+    QUORATE_RETURN_IF_ERROR(message);
+    QUORATE_RETURN_IF_ERROR(receive(session, *message));
+    return true;
+  }
+  auto event = next_event(timeout);
+  if (event) {
+    QUORATE_RETURN_IF_ERROR(receive(session, {std::move(*event), now_rounded_up(env_)}));
+  }
+  return event.has_value();
+}
+
+Result<void> Recorder::receive(Session& session, const WatchMessage& message) {
+  const client::CallEvent& event = message.event;
   if (event.kind == EventKind::kEnded) {
+    if (event.status.code == rpc::Code::kResourceExhausted) {
+      unwatchable_revision_ = session.changes->revision() + 1;
+    }
     return invalid("the watch has ended: " + event.status.message);
   }
   pb::WatchResponse response;
@@ -293,17 +341,42 @@ Result<void> Recorder::receive(Session& session, const client::CallEvent& event)
   }
   if (response.canceled()) {
     if (response.cancel_reason().find("--max-response-bytes") != std::string::npos) {
-      unwatchable_revision_ = session.changes.revision() + 1;
+      unwatchable_revision_ = session.changes->revision() + 1;
     }
     return invalid("the member has cancelled the watch: " + response.cancel_reason());
   }
   session.last_progress = env_.now();
-  return session.changes.add(response, now_rounded_up(env_));
+  for (mvccpb::Event& each : *response.mutable_events()) {
+    if (each.kv().mod_revision() > session.copied_until) {
+      QUORATE_RETURN_IF_ERROR(add_event(session, std::move(each), message.time));
+    }
+  }
+  session.changes->end_revision();
+  return {};
+}
+
+// Waits up to the timeout for a message, and postpones all that have arrived. Fails after a signal.
+Result<void> Recorder::postpone_messages(Watch& watch, Duration timeout) {
+  for (auto event = next_event(timeout); event; event = next_event(0s)) {
+    QUORATE_RETURN_IF_ERROR(watch.postpone({std::move(*event), now_rounded_up(env_)}));
+  }
+  if (is_stopping_) {
+    return invalid("the recorder is stopping");
+  }
+  return {};
+}
+
+// Splits a huge response or revision into several blocks.
+Result<void> Recorder::add_event(Session& session, mvccpb::Event event, Time time) {
+  if (session.changes->collected_bytes() >= kMaxFileBytes) {
+    QUORATE_RETURN_IF_ERROR(write_changes(session));
+  }
+  return session.changes->add(std::move(event), time);
 }
 
 // Asks for the TTLs of the new leases, and writes them with the collected changes.
 Result<void> Recorder::write_changes(Session& session) {
-  leases_without_ttl_.merge(session.changes.take_new_leases());
+  leases_without_ttl_.merge(session.changes->take_new_leases());
   std::vector<pb::LeaseTimeToLiveRequest> requests;
   for (const std::int64_t lease : leases_without_ttl_) {
     requests.emplace_back().set_id(lease);
@@ -313,16 +386,16 @@ Result<void> Recorder::write_changes(Session& session) {
   QUORATE_RETURN_IF_ERROR(leases);
   for (const pb::LeaseTimeToLiveResponse& lease : *leases) {
     if (lease.grantedttl() > 0) {
-      session.changes.add_lease(lease.id(), lease.grantedttl());
+      session.changes->add_lease(lease.id(), lease.grantedttl());
     }
   }
   leases_without_ttl_.clear();
 
-  if (auto flushed = session.changes.flush(); !flushed) {
+  if (auto flushed = session.changes->flush(); !flushed) {
     session.is_writable = false;
     return flushed;
   }
-  const Reached& written = session.changes.written();
+  const Reached& written = session.changes->written();
   status_.revision = written.revision;
   if (written.complete_until != Time{}) {
     status_.complete_until = written.complete_until;
@@ -331,28 +404,35 @@ Result<void> Recorder::write_changes(Session& session) {
 }
 
 Result<void> Recorder::probe(Session& session) {
+  const bool is_first = session.next_probe == Instant{};
   session.next_probe = env_.now() + kProbeInterval;
-  if (!session.changes.is_behind()) {
+  if (!is_first && !session.changes->is_behind()) {
     session.last_progress = env_.now();
+    retry_pause_ = kFirstRetryPause;
   } else if (env_.now() > session.last_progress + kMaxWatchSilence) {
+    unwatchable_revision_ = session.changes->revision() + 1;
     return invalid("the watch is silent, although the cluster has changed");
   }
   const auto probe = session.connection.probe();
   QUORATE_RETURN_IF_ERROR(probe);
   // A proxy can keep the watch open while the cluster behind it is replaced.
-  if (probe->cluster_id != session.cluster_id || probe->revision < session.changes.revision()) {
+  if (probe->cluster_id != session.cluster_id || probe->revision < session.changes->revision()) {
     session.is_writable = false;
     return invalid("another cluster answers at the endpoint");
   }
-  if (probe->sent_at + kMaxClockStep < session.changes.written().complete_until) {
+  if (probe->sent_at + kMaxClockStep < session.changes->written().complete_until) {
     return invalid("the recorder's clock was set back");
   }
-  session.changes.add_probe(probe->revision, probe->sent_at);
+  if (probe->revision - session.changes->revision() > kMaxEtcdBacklog &&
+      !session.watch.has_postponed() && session.connection.is_etcd()) {
+    return invalid("the watch has fallen too far behind");
+  }
+  session.changes->add_probe(probe->revision, probe->sent_at);
   return {};
 }
 
 Result<void> Recorder::finish_file_if_due(Session& session) {
-  const ChangesFile* file = session.changes.open_file();
+  const ChangesFile* file = session.changes->open_file();
   if (file == nullptr) {
     return {};
   }
@@ -360,7 +440,7 @@ Result<void> Recorder::finish_file_if_due(Session& session) {
   session.finish_file_at =
       std::min(session.finish_file_at,
                now + (file->last < file->first ? kMaxFileAge : options_.file_interval));
-  if (session.changes.is_inside_revision() ||
+  if (session.changes->is_inside_revision() ||
       (now < session.finish_file_at && file->bytes < kMaxFileBytes)) {
     return {};
   }
@@ -369,49 +449,40 @@ Result<void> Recorder::finish_file_if_due(Session& session) {
 
 Result<void> Recorder::finish_file(Session& session) {
   session.finish_file_at = Instant::max();
-  auto finished = session.changes.finish_file();
+  auto finished = session.changes->finish_file();
   session.is_writable = finished.has_value();
   return finished;
 }
 
 // ---- Snapshots
 
-// Starts a snapshot if one is due, and publishes it when it is done. A failed snapshot does not
+// Starts a snapshot if one is due, and saves it when it is done. A failed snapshot does not
 // interrupt the recording.
 Result<void> Recorder::advance_snapshot(Session& session) {
   if (session.job && session.job->is_done()) {
-    if (auto taken = end_snapshot(*session.job)) {
-      session.snapshot = std::move(*taken);
+    if (auto taken = end_snapshot(*std::exchange(session.job, nullptr))) {
+      QUORATE_RETURN_IF_ERROR(use_snapshot(session, std::move(*taken)));
+      session.next_status = {};
     }
-    session.job.reset();
-  }
-  // The files have no gap before the snapshot, because they reach its revision first.
-  if (session.snapshot && !session.changes.is_inside_revision() &&
-      session.changes.revision() >= session.snapshot->header.sample().revision()) {
-    QUORATE_RETURN_IF_ERROR(finish_file(session));
-    QUORATE_RETURN_IF_ERROR(publish(*session.snapshot, session.history));
-    session.snapshot.reset();
-    session.next_status = {};
   }
   if (env_.now() >= session.next_status) {
     session.next_status = env_.now() + kStatusInterval;
     const auto status = read_status(session.connection);
     QUORATE_RETURN_IF_ERROR(status);
     session.status = *status;
-    session.changes.set_raft_index(status->applied_index);
+    session.changes->set_raft_index(status->applied_index);
   }
-  if (!session.job && !session.snapshot && is_snapshot_due(session.status)) {
-    auto job = start_snapshot(session.connection);
+  if (!session.job && env_.now() >= next_snapshot_allowed_ && lacks_snapshot(session.status)) {
+    auto job = start_snapshot(session.connection,
+                              Reached{session.changes->revision(), status_.complete_until});
     QUORATE_RETURN_IF_ERROR(job);
     session.job = std::move(*job);
   }
   return {};
 }
 
-bool Recorder::is_snapshot_due(const ClusterStatus& cluster) const {
-  if (env_.now() < next_snapshot_allowed_) {
-    return false;
-  }
+// Returns whether the folder needs a new snapshot.
+bool Recorder::lacks_snapshot(const ClusterStatus& cluster) const {
   const History* history = current_history();
   if (!last_snapshot_ || history == nullptr) {
     return true;
@@ -425,7 +496,8 @@ bool Recorder::is_snapshot_due(const ClusterStatus& cluster) const {
          has_many_changes(interval);
 }
 
-Result<std::unique_ptr<SnapshotJob>> Recorder::start_snapshot(Connection& connection) {
+Result<std::unique_ptr<SnapshotJob>> Recorder::start_snapshot(Connection& connection,
+                                                              std::optional<Reached> recorded) {
   const auto status = read_status(connection);
   QUORATE_RETURN_IF_ERROR(status);
   const auto probe = connection.probe();
@@ -435,7 +507,8 @@ Result<std::unique_ptr<SnapshotJob>> Recorder::start_snapshot(Connection& connec
   // The job ends without a result if the connection fails. This pause applies then.
   next_snapshot_allowed_ = snapshot_started_ + snapshot_retry_pause_;
   snapshot_retry_pause_ = std::min<Duration>(2 * snapshot_retry_pause_, 10min);
-  return std::make_unique<SnapshotJob>(env_, connection.client(), options_.folder, *probe, *status);
+  return std::make_unique<SnapshotJob>(env_, connection.client(), options_.folder, *probe, *status,
+                                       recorded);
 }
 
 Result<TakenSnapshot> Recorder::end_snapshot(SnapshotJob& job) {
@@ -444,19 +517,74 @@ Result<TakenSnapshot> Recorder::end_snapshot(SnapshotJob& job) {
   if (!taken) {
     log_.warn("the snapshot has failed, and will be repeated", {{"error", taken.error().message}});
     next_snapshot_allowed_ = env_.now() + snapshot_retry_pause_;
+    return taken;
   }
+  // Snapshots occupy the member for at most a third of the time.
+  next_snapshot_allowed_ = env_.now() + 2 * (env_.now() - snapshot_started_);
+  snapshot_retry_pause_ = kFirstRetryPause;
   return taken;
+}
+
+// Copies the changes that the watch has not delivered, and keeps the snapshot if the folder needs
+// it.
+Result<void> Recorder::use_snapshot(Session& session, TakenSnapshot snapshot) {
+  const recordingpb::SnapshotHeader& header = snapshot.header;
+  if (session.changes->revision() < snapshot.content.metadata().compacted) {
+    log_gap(log_, session.changes->revision(), header.sample().revision(),
+            "a compaction has overtaken the recorder");
+    QUORATE_RETURN_IF_ERROR(finish_file(session));
+    QUORATE_RETURN_IF_ERROR(publish(snapshot, session.history));
+    session.changes = std::make_unique<ChangeLog>(env_.files(), session.history, header.sample());
+  }
+  if (session.changes->revision() < snapshot.last.revision) {
+    QUORATE_RETURN_IF_ERROR(copy_changes(session, snapshot));
+  }
+  session.copied_until = snapshot.last.revision;
+  QUORATE_RETURN_IF_ERROR(write_changes(session));
+  QUORATE_RETURN_IF_ERROR(finish_file(session));
+  if (snapshot.file && lacks_snapshot({.auth_enabled = header.auth_enabled(),
+                                       .auth_revision = header.auth_revision()})) {
+    return publish(snapshot, session.history);
+  }
+  return {};
+}
+
+Result<void> Recorder::copy_changes(Session& session, const TakenSnapshot& snapshot) {
+  ChangeLog& changes = *session.changes;
+  const std::int64_t after = changes.revision();
+  log_.info("copying missed changes from the snapshot",
+            {{"after-revision", after}, {"last-revision", snapshot.last.revision}});
+  if (!changes.is_behind()) {
+    changes.add_probe(snapshot.last.revision, snapshot.last.complete_until);
+  }
+  const auto copy = [&](const server::EtcdRecord& record) -> Result<void> {
+    QUORATE_RETURN_IF_ERROR(postpone_messages(session.watch, 0s));
+    const std::int64_t revision = record.change.revision.main;
+    if (revision <= after) {
+      return {};
+    }
+    if (revision > changes.revision() + 1) {
+      changes.end_revision();
+    }
+    if (!changes.is_inside_revision() && changes.collected_bytes() >= kMaxBlockBytes) {
+      QUORATE_RETURN_IF_ERROR(write_changes(session));
+      QUORATE_RETURN_IF_ERROR(finish_file_if_due(session));
+    }
+    return add_event(session, event_of(record.change), time_of(snapshot.header.time()));
+  };
+  QUORATE_RETURN_IF_ERROR(snapshot.content.scan({}, copy));
+  changes.end_revision();
+  session.last_progress = env_.now();
+  return {};
 }
 
 Result<void> Recorder::publish(TakenSnapshot& snapshot, const History& history) {
   const std::string path = env::join(history.path, snapshot_name(snapshot.header));
-  QUORATE_RETURN_IF_ERROR(snapshot.file->publish(path));
+  const std::unique_ptr<TemporaryFile> file = std::move(snapshot.file);
+  QUORATE_RETURN_IF_ERROR(file->publish(path));
   log_.info("saved a snapshot", {{"file", path},
                                  {"revision", snapshot.header.sample().revision()},
-                                 {"bytes", snapshot.file->bytes()}});
-  // Snapshots occupy the member for at most a third of the time.
-  next_snapshot_allowed_ = env_.now() + 2 * (env_.now() - snapshot_started_);
-  snapshot_retry_pause_ = kFirstSnapshotRetryPause;
+                                 {"bytes", file->bytes()}});
   return expire_files();
 }
 

@@ -1,9 +1,11 @@
 // Recorder: the program behind `quorate backup run` (adr/0035-continuous-backup.md).
 //
-//     connect -> read the folder -> compare -> record changes, and take snapshots beside them
-//                                      |
-//                                      +-> take a snapshot after a gap, or for a new history
+//     connect -> compare -> watch from the last recorded revision -----------> record changes, and
+//                   |                                                            take snapshots
+//                   +-----> watch from now, take a snapshot, and copy the -----> beside them
+//                           missed changes from its history
 //
+// The second path begins a history, ends a gap, and replaces a watch that would cost etcd too much.
 // After every failure, the recorder begins again at `connect`, with the next endpoint. It then
 // reads its position from the folder, exactly as after a crash.
 #pragma once
@@ -16,10 +18,10 @@
 #include <vector>
 
 #include "server/log/logger.h"
-#include "server/proto/watch.pb.h"
 #include "server/tools/continuous_backup/change_log.h"
 #include "server/tools/continuous_backup/continuity.h"
 #include "server/tools/continuous_backup/snapshot_job.h"
+#include "server/tools/continuous_backup/watch.h"
 
 namespace quorate::backup {
 
@@ -54,17 +56,22 @@ class Recorder {
 
  private:
   struct Session;
-  static constexpr Duration kFirstSnapshotRetryPause = std::chrono::milliseconds{500};
+  static constexpr Duration kFirstRetryPause = std::chrono::milliseconds{500};
 
   // ---- Connecting
   Result<void> follow(const std::string& endpoint);
-  Result<Continuity> resume(Connection& connection, const std::string& endpoint,
-                            const History& history);
-  Result<void> begin_interval(Connection& connection, const Continuity& continuity);
+  Result<void> follow_from_snapshot(Connection& connection, std::int64_t revision);
+  Result<std::unique_ptr<Watch>> start_watch(Connection& connection, std::int64_t after);
+  Result<Continuity> compare(Connection& connection, recordingpb::Sample& sample);
+  Result<History> begin_interval(TakenSnapshot& snapshot, const Continuity& continuity);
 
   // ---- Recording
   Result<void> record(Session& session);
-  Result<void> receive(Session& session, const client::CallEvent& event);
+  Result<void> record_until_failure(Session& session);
+  Result<bool> receive_next(Session& session, Duration timeout);
+  Result<void> receive(Session& session, const WatchMessage& message);
+  Result<void> postpone_messages(Watch& watch, Duration timeout);
+  Result<void> add_event(Session& session, mvccpb::Event event, Time time);
   Result<void> write_changes(Session& session);
   Result<void> probe(Session& session);
   Result<void> finish_file_if_due(Session& session);
@@ -72,9 +79,12 @@ class Recorder {
 
   // ---- Snapshots
   Result<void> advance_snapshot(Session& session);
-  [[nodiscard]] bool is_snapshot_due(const ClusterStatus& cluster) const;
-  Result<std::unique_ptr<SnapshotJob>> start_snapshot(Connection& connection);
+  [[nodiscard]] bool lacks_snapshot(const ClusterStatus& cluster) const;
+  Result<std::unique_ptr<SnapshotJob>> start_snapshot(Connection& connection,
+                                                      std::optional<Reached> recorded);
   Result<TakenSnapshot> end_snapshot(SnapshotJob& job);
+  Result<void> use_snapshot(Session& session, TakenSnapshot snapshot);
+  Result<void> copy_changes(Session& session, const TakenSnapshot& snapshot);
   Result<void> publish(TakenSnapshot& snapshot, const History& history);
 
   // ---- The folder
@@ -103,8 +113,10 @@ class Recorder {
   std::string unreadable_snapshot_;                           // its path
   Instant snapshot_started_;
   Instant next_snapshot_allowed_;
-  Duration snapshot_retry_pause_ = kFirstSnapshotRetryPause;
-  std::int64_t unwatchable_revision_ = 0;  // the member refuses to send it
+  Duration snapshot_retry_pause_ = kFirstRetryPause;
+  Duration retry_pause_ = kFirstRetryPause;
+  bool has_answered_ = false;              // the member of the current attempt was reached
+  std::int64_t unwatchable_revision_ = 0;  // a watch has failed to deliver it
   std::set<std::int64_t> leases_without_ttl_;
   std::set<std::string> reported_errors_;  // since the last recording began
 };

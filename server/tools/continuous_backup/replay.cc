@@ -97,7 +97,7 @@ Result<Replay> Replay::open(env::Files& files, const SnapshotFile& snapshot,
     return damaged(snapshot, reader.error().message);
   }
   Replay replay{files, std::move(*reader), std::move(progress)};
-  if (const auto loaded = replay.load_snapshot(); !loaded) {
+  if (const auto loaded = replay.load_snapshot(snapshot.revision); !loaded) {
     return damaged(snapshot, loaded.error().message);
   }
   if (replay.snapshot_revision_ != snapshot.revision) {
@@ -108,13 +108,28 @@ Result<Replay> Replay::open(env::Files& files, const SnapshotFile& snapshot,
   return replay;
 }
 
-Result<void> Replay::load_snapshot() {
+Result<Replay> Replay::open_plain(env::Files& files, const std::string& path,
+                                  server::OnProgress progress) {
+  auto reader =
+      server::SnapshotReader::open(files, path, server::DigestCheck::kIfPresent, progress);
+  QUORATE_RETURN_IF_ERROR(reader);
+  Replay replay{files, std::move(*reader), std::move(progress)};
+  QUORATE_RETURN_IF_ERROR(replay.load_snapshot(server::kHighestRevision));
+  replay.reached_ = {replay.snapshot_revision_};
+  return replay;
+}
+
+// Ignores the records after the revision `until`.
+Result<void> Replay::load_snapshot(std::int64_t until) {
   for (const auto& [lease, terms] : metadata().leases) {
     ttls_[lease] = terms.granted_ttl;
   }
   snapshot_revision_ = std::max(snapshot_revision_, metadata().compacted);
   return snapshot_.scan("reading keys", [&](const server::EtcdRecord& record) -> Result<void> {
     const kv::KeyChange& change = record.change;
+    if (change.revision.main > until) {
+      return {};
+    }
     snapshot_revision_ = std::max(snapshot_revision_, change.revision.main);
     if (change.tombstone) {
       keys_.erase(std::string{change.key});
@@ -125,10 +140,9 @@ Result<void> Replay::load_snapshot() {
   });
 }
 
-Result<void> Replay::advance(const Interval& interval, const Moment& until,
-                             const OnDeletion& on_deletion) {
+Result<void> Replay::advance(const Interval& interval, const Moment& until) {
   const ChangeVisitor visitor{
-      [&](const kv::KeyChange& change, Time time) { return apply(change, time, on_deletion); },
+      [&](const kv::KeyChange& change, Time /*time*/) { return apply(change); },
       [&](const recordingpb::Block& block) {
         for (const leasepb::Lease& lease : block.leases()) {
           ttls_[lease.id()] = lease.granted_ttl();
@@ -137,20 +151,17 @@ Result<void> Replay::advance(const Interval& interval, const Moment& until,
   return read_changes(files_, interval, until, reached_, visitor, progress_);
 }
 
-Result<void> Replay::apply(const kv::KeyChange& change, Time time, const OnDeletion& on_deletion) {
+Result<void> Replay::apply(const kv::KeyChange& change) {
   const auto [found, is_new] = keys_.try_emplace(std::string{change.key});
   if (!can_follow(change, is_new ? nullptr : &found->second)) {
     return corrupt(fmt::format("the change at revision {} contradicts the earlier state of its key",
                                change.revision.main));
   }
-  if (!change.tombstone) {
+  if (change.tombstone) {
+    keys_.erase(found);
+  } else {
     found->second = state_of(change);
-    return {};
   }
-  if (on_deletion) {
-    on_deletion(change, time, found->second);
-  }
-  keys_.erase(found);
   return {};
 }
 
@@ -165,8 +176,13 @@ Result<void> Replay::visit_puts(const Interval& interval, std::vector<kv::Revisi
     ++next;
     return on_put(change);
   };
-  QUORATE_RETURN_IF_ERROR(snapshot_.scan(
-      "reading values", [&](const server::EtcdRecord& record) { return visit(record.change); }));
+  const auto visit_record = [&](const server::EtcdRecord& record) -> Result<void> {
+    if (record.change.revision.main > snapshot_revision_) {
+      return {};
+    }
+    return visit(record.change);
+  };
+  QUORATE_RETURN_IF_ERROR(snapshot_.scan("reading values", visit_record));
   if (next != revisions.end()) {
     Reached reached{snapshot_revision_};
     QUORATE_RETURN_IF_ERROR(read_changes(files_, interval, {.revision = revisions.back().main},

@@ -32,17 +32,17 @@ struct KeyState {
 class Replay {
  public:
   using Keys = absl::flat_hash_map<std::string, KeyState>;
-  // Receives a deletion, the time of its arrival, and the put that it has deleted.
-  using OnDeletion = std::function<void(const kv::KeyChange&, Time, const KeyState&)>;
   using OnPut = std::function<Result<void>(const kv::KeyChange&)>;
 
   // Unpacks the snapshot into a file at `scratch_path`, which has no name afterwards.
   static Result<Replay> open(env::Files& files, const SnapshotFile& snapshot,
                              const std::string& scratch_path, server::OnProgress progress);
+  // Reads the last state of an ordinary snapshot, which belongs to no backup folder.
+  static Result<Replay> open_plain(env::Files& files, const std::string& path,
+                                   server::OnProgress progress);
 
   // Applies the changes up to the moment. Requires: the interval contains the current revision.
-  Result<void> advance(const Interval& interval, const Moment& until,
-                       const OnDeletion& on_deletion = {});
+  Result<void> advance(const Interval& interval, const Moment& until);
   // Visits the puts at these revisions with their values, the oldest first. Requires: each of them
   // was the state of a key during this replay.
   Result<void> visit_puts(const Interval& interval, std::vector<kv::Revision> revisions,
@@ -59,8 +59,8 @@ class Replay {
  private:
   Replay(env::Files& files, server::SnapshotReader snapshot, server::OnProgress progress)
       : files_(files), snapshot_(std::move(snapshot)), progress_(std::move(progress)) {}
-  Result<void> load_snapshot();
-  Result<void> apply(const kv::KeyChange& change, Time time, const OnDeletion& on_deletion);
+  Result<void> load_snapshot(std::int64_t until);
+  Result<void> apply(const kv::KeyChange& change);
 
   env::Files& files_;
   server::SnapshotReader snapshot_;

@@ -76,13 +76,7 @@ int run_restore(ctl::Context& context) {
   succeed_or_fail(write_snapshot(replay, interval, revision, *file));
   succeed_or_fail(file->publish(path));
 
-  constexpr auto kUsualLag = std::chrono::seconds{2};
-  if (moment.time && *moment.time - reached_time(replay, moment) > kUsualLag) {
-    warn(
-        fmt::format("the recorder was behind at {}, so the state may be older; a revision from "
-                    "`quorate backup changes` selects a later one",
-                    describe(moment)));
-  }
+  warn_if_behind(moment, replay.reached());
   if (!moment.time && !moment.revision && histories.size() > 1) {
     warn(
         "the cluster was restored or replaced earlier, and this is the state of the newest "

@@ -25,6 +25,19 @@ kv::KeyChange change_of(const mvccpb::Event& event) {
   return change_of(event.kv());
 }
 
+mvccpb::Event event_of(const kv::KeyChange& change) {
+  mvccpb::Event event;
+  event.set_type(change.tombstone ? mvccpb::Event::DELETE : mvccpb::Event::PUT);
+  mvccpb::KeyValue& pair = *event.mutable_kv();
+  pair.mutable_key()->assign(change.key);
+  pair.mutable_value()->assign(change.value);
+  pair.set_mod_revision(change.revision.main);
+  pair.set_create_revision(change.create_revision);
+  pair.set_version(change.version);
+  pair.set_lease(change.lease);
+  return event;
+}
+
 std::uint64_t digest_of(const kv::KeyChange& put) {
   const std::array numbers{static_cast<std::int64_t>(wire::checksum_of(put.value)),
                            put.revision.main, put.create_revision, put.version, put.lease};

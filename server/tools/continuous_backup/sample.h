@@ -11,6 +11,7 @@ namespace quorate::backup {
 // The results refer to the key and the value of the argument.
 kv::KeyChange change_of(const mvccpb::KeyValue& pair);
 kv::KeyChange change_of(const mvccpb::Event& event);
+mvccpb::Event event_of(const kv::KeyChange& change);
 
 // Returns a hash of the value, the revisions, the version and the lease of a put.
 std::uint64_t digest_of(const kv::KeyChange& put);

@@ -54,6 +54,14 @@ Result<std::unique_ptr<TemporaryFile>> TemporaryFile::create(env::Files& files, 
       new TemporaryFile{files, std::move(path), std::move(*file)}};
 }
 
+Result<std::unique_ptr<TemporaryFile>> TemporaryFile::create_unnamed(env::Files& files,
+                                                                     std::string path) {
+  auto file = create(files, std::move(path));
+  QUORATE_RETURN_IF_ERROR(file);
+  QUORATE_RETURN_IF_ERROR(files.remove(std::exchange((*file)->path_, {})));
+  return file;
+}
+
 TemporaryFile::~TemporaryFile() {
   if (!path_.empty()) {
     std::ignore = files_.remove(path_);
@@ -62,6 +70,14 @@ TemporaryFile::~TemporaryFile() {
 
 Result<void> TemporaryFile::append(std::string_view bytes) {
   return file_->write(std::exchange(bytes_, bytes_ + bytes.size()), bytes);
+}
+
+Result<std::string> TemporaryFile::read(std::uint64_t offset, std::size_t size) const {
+  auto bytes = read_bytes(*file_, offset, size);
+  if (bytes && bytes->size() != size) {
+    return Error{ErrorCode::kIo, "a temporary file has lost data"};
+  }
+  return bytes;
 }
 
 Result<void> TemporaryFile::publish(const std::string& path) {

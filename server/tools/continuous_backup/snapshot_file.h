@@ -1,5 +1,8 @@
 // A snapshot in a backup has the name `snapshot-<revision>-<time>.db.zst`. It is a header, which
 // zstd skips, and an ordinary snapshot of etcd in zstd frames. So `zstd -d` can unpack it.
+//
+// After a gap, the revision in the name is the oldest one of which the snapshot has the state. The
+// snapshot then also contains later revisions, but a replay reads these from the files of changes.
 #pragma once
 
 #include <atomic>
@@ -30,11 +33,14 @@ class TemporaryFile {
  public:
   // Replaces the file if an interrupted program has left it.
   static Result<std::unique_ptr<TemporaryFile>> create(env::Files& files, std::string path);
+  // Removes the name at once, so that not even a killed program leaves the file.
+  static Result<std::unique_ptr<TemporaryFile>> create_unnamed(env::Files& files, std::string path);
   ~TemporaryFile();
   TemporaryFile(const TemporaryFile&) = delete;
   TemporaryFile& operator=(const TemporaryFile&) = delete;
 
   Result<void> append(std::string_view bytes);
+  [[nodiscard]] Result<std::string> read(std::uint64_t offset, std::size_t size) const;
   // Syncs the file, and renames it.
   Result<void> publish(const std::string& path);
   [[nodiscard]] const std::string& path() const { return path_; }
@@ -46,7 +52,7 @@ class TemporaryFile {
       : files_(files), path_(std::move(path)), file_(std::move(file)) {}
 
   env::Files& files_;
-  std::string path_;  // empty after publish()
+  std::string path_;  // empty after publish(), and if the file has no name
   std::unique_ptr<env::File> file_;
   std::uint64_t bytes_ = 0;
 };

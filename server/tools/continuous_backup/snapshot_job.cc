@@ -7,7 +7,6 @@
 #include <absl/container/flat_hash_set.h>
 #include <fmt/format.h>
 
-#include "server/backup_format/snapshot_reader.h"
 #include "server/proto/maintenance.pb.h"
 #include "server/tools/continuous_backup/sample.h"
 #include "server/tools/ctl/text_helpers.h"
@@ -34,10 +33,12 @@ Result<void> check_room(env::Files& files, const std::string& folder, std::uint6
 }  // namespace
 
 SnapshotJob::SnapshotJob(env::Env& env, client::ClusterClient& client, std::string folder,
-                         const Probe& probe, const ClusterStatus& status)
+                         const Probe& probe, const ClusterStatus& status,
+                         std::optional<Reached> recorded)
     : env_(env),
       client_(client),
       folder_(std::move(folder)),
+      recorded_(recorded),
       result_(
           std::async(std::launch::async, [this, probe, status] { return run(probe, status); })) {}
 
@@ -47,15 +48,17 @@ Result<TakenSnapshot> SnapshotJob::run(const Probe& probe, const ClusterStatus& 
   const auto time = download(**plain);
   QUORATE_RETURN_IF_ERROR(time);
 
-  TakenSnapshot taken;
-  QUORATE_RETURN_IF_ERROR(examine((*plain)->path(), taken));
-  recordingpb::SnapshotHeader& header = taken.header;
-  if (header.sample().revision() < probe.revision) {
+  auto content =
+      server::SnapshotReader::open(env_.files(), (*plain)->path(), server::DigestCheck::kRequired);
+  QUORATE_RETURN_IF_ERROR(content);
+  TakenSnapshot taken{{}, {}, std::move(*content), {kv::kFirstRevision, probe.sent_at}};
+  QUORATE_RETURN_IF_ERROR(examine(taken));
+  if (taken.last.revision < probe.revision) {
     return invalid(fmt::format("the snapshot has revision {}, but the cluster had reached {}",
-                               header.sample().revision(), probe.revision));
+                               taken.last.revision, probe.revision));
   }
+  recordingpb::SnapshotHeader& header = taken.header;
   header.set_time(milliseconds_of(*time));
-  header.set_complete_until(milliseconds_of(probe.sent_at));
   header.set_bytes((*plain)->bytes());
   header.set_auth_enabled(status.auth_enabled);
   header.set_auth_revision(status.auth_revision);
@@ -107,20 +110,24 @@ Result<Time> SnapshotJob::download(TemporaryFile& to) {
   return invalid("the member has stopped sending the snapshot");
 }
 
-// Checks the SHA-256 and all records, and computes the sample.
-Result<void> SnapshotJob::examine(const std::string& path, TakenSnapshot& taken) {
-  const auto snapshot =
-      server::SnapshotReader::open(env_.files(), path, server::DigestCheck::kRequired);
-  QUORATE_RETURN_IF_ERROR(snapshot);
+// Checks all records, and sets the sample and `complete_until` of the header.
+Result<void> SnapshotJob::examine(TakenSnapshot& taken) {
+  const std::int64_t compacted = taken.content.metadata().compacted;
+  const bool ends_gap = recorded_ && recorded_->revision < compacted;
+  taken.last.revision = std::max(taken.last.revision, compacted);
   recordingpb::Sample& sample = *taken.header.mutable_sample();
   absl::flat_hash_set<kv::KeyDigest> existing;
-  QUORATE_RETURN_IF_ERROR(snapshot->scan({}, [&](const server::EtcdRecord& record) -> Result<void> {
+  const auto visit = [&](const server::EtcdRecord& record) -> Result<void> {
     const kv::KeyChange& change = record.change;
     if (cancelled_) {
       return invalid("the snapshot was cancelled");
     }
     if (change.is_bump_mark()) {
       taken.raised_to = change.revision.main;
+      return {};
+    }
+    taken.last.revision = std::max(taken.last.revision, change.revision.main);
+    if (ends_gap && change.revision.main > compacted) {
       return {};
     }
     if (change.tombstone) {
@@ -130,10 +137,14 @@ Result<void> SnapshotJob::examine(const std::string& path, TakenSnapshot& taken)
     }
     add_to_sample(sample, change);
     return {};
-  }));
+  };
+  QUORATE_RETURN_IF_ERROR(taken.content.scan({}, visit));
+  const Reached described = ends_gap && compacted < taken.last.revision
+                                ? Reached{compacted, recorded_->complete_until}
+                                : taken.last;
   sample.set_keys(std::ssize(existing));
-  sample.set_revision(
-      std::max({sample.revision(), snapshot->metadata().compacted, kv::kFirstRevision}));
+  sample.set_revision(described.revision);
+  taken.header.set_complete_until(milliseconds_of(described.complete_until));
   return {};
 }
 

@@ -1,86 +1,127 @@
 // `quorate backup undo`: writes deleted keys back into a running cluster.
+#include <algorithm>
 #include <iostream>
-#include <map>
-#include <set>
 
 #include <fmt/format.h>
 
 #include "server/proto/lease.pb.h"
 #include "server/tools/continuous_backup/backup_commands.h"
-#include "server/tools/continuous_backup/connection.h"
-#include "server/tools/continuous_backup/replay.h"
+#include "server/tools/continuous_backup/sample.h"
+#include "server/tools/continuous_backup/undo_plan.h"
 #include "server/tools/ctl/progress_line.h"
-#include "server/tools/ctl/text_helpers.h"
 
 namespace quorate::backup {
 namespace {
 
 namespace pb = etcdserverpb;
 
-struct Deletion {
-  std::int64_t revision = 0;
-  Time time;
-  KeyState put;
+// Writes keys that do not exist, in the order of the calls. Several small keys share a transaction,
+// but Kubernetes expects each of its objects to have a revision of its own.
+class KeyWriter {
+ public:
+  KeyWriter(Connection& connection, const Replay& state) : connection_(connection), state_(state) {}
+
+  Result<void> add(const std::string& key, std::string value, std::int64_t lease) {
+    constexpr int kMaxKeys = 50;
+    constexpr std::size_t kMaxSharedBytes = 4096;
+    const bool is_alone =
+        kubernetes::is_object(value) || key.size() + value.size() > kMaxSharedBytes;
+    if (is_alone) {
+      QUORATE_RETURN_IF_ERROR(flush());
+    }
+    pb::TxnRequest& write = *request_.add_success()->mutable_request_txn();
+    pb::Compare& is_absent = *write.add_compare();
+    is_absent.set_key(key);
+    is_absent.set_target(pb::Compare::CREATE);
+    is_absent.set_create_revision(0);
+    pb::PutRequest& put = *write.add_success()->mutable_request_put();
+    put.set_key(key);
+    put.set_value(std::move(value));
+    put.set_lease(lease);
+    if (lease != 0) {
+      leases_.insert(lease);
+    }
+    if (is_alone || request_.success_size() == kMaxKeys) {
+      return flush();
+    }
+    return {};
+  }
+
+  Result<void> flush() {
+    for (const std::int64_t lease : std::exchange(leases_, {})) {
+      QUORATE_RETURN_IF_ERROR(grant(lease));
+    }
+    const pb::TxnRequest request = std::exchange(request_, {});
+    if (request.success().empty()) {
+      return {};
+    }
+    const auto key_at = [&](int i) {
+      return printable(request.success(i).request_txn().compare(0).key());
+    };
+    const auto response = connection_.call<pb::TxnResponse>("/etcdserverpb.KV/Txn", request);
+    // The transaction is larger than the original put, so it can exceed the cluster's limit. This
+    // must not keep the other keys from coming back.
+    if (!response && response.error().message.find(" large") != std::string::npos) {
+      warn(fmt::format("{} is not back: {}", key_at(0), response.error().message));
+      too_large_ += request.success_size();
+      return {};
+    }
+    QUORATE_RETURN_IF_ERROR(response);
+    for (int i = 0; i < std::min(response->responses_size(), request.success_size()); ++i) {
+      if (response->responses(i).response_txn().succeeded()) {
+        ++written_;
+      } else {
+        warn(fmt::format("{} was created meanwhile, and stays unchanged", key_at(i)));
+      }
+    }
+    return {};
+  }
+
+  [[nodiscard]] std::int64_t written() const { return written_; }
+  [[nodiscard]] std::int64_t too_large() const { return too_large_; }
+
+ private:
+  // Grants the lease with its old id, unless it still exists.
+  Result<void> grant(std::int64_t lease) {
+    pb::LeaseGrantRequest request;
+    request.set_id(lease);
+    request.set_ttl(state_.ttl_of(lease));
+    const auto granted =
+        connection_.call<pb::LeaseGrantResponse>("/etcdserverpb.Lease/LeaseGrant", request);
+    if (!granted && !granted.error().message.starts_with("etcdserver: lease already exists")) {
+      return granted.error();
+    }
+    return {};
+  }
+
+  Connection& connection_;
+  const Replay& state_;
+  pb::TxnRequest request_;
+  std::set<std::int64_t> leases_;
+  std::int64_t written_ = 0;
+  std::int64_t too_large_ = 0;
 };
-// The last deletion of each key.
-using Deletions = std::map<std::string, Deletion>;
 
-// Returns the only interval of the span. A span that begins or ends in a gap could hide deletions.
-Place place_of_span(const std::vector<History>& histories, const Moment& from, const Moment& to) {
-  const std::vector<Place> places = value_or_fail(find_places(histories, from, to));
-  const Interval& first = *places.front().interval;
-  if (places.size() > 1) {
-    throw ctl::CommandError{
-        ctl::kExitError,
-        fmt::format("the recording is interrupted after {} (revision {}); undo each interval of "
-                    "`quorate backup list` with its own --from and --to",
-                    describe(first.to), first.last_revision)};
+// Writes the keys in the order of their creation, so that a namespace precedes its objects, and an
+// owner its dependents.
+Result<void> write_keys(const UndoPlan& plan, KeyWriter& writer) {
+  std::vector<const UndoPlan::Keys::value_type*> keys;
+  std::uint64_t total = 0;
+  for (const auto& each : plan.keys()) {
+    keys.push_back(&each);
+    total += each.first.size() + each.second.put.value_size;
   }
-  if (from.is_before(first.first_revision + 1, first.from)) {
-    warn(fmt::format("the recording begins at {}; deletions up to revision {} are unknown",
-                     describe(first.from), first.first_revision));
+  std::ranges::stable_sort(keys, {},
+                           [](const auto* key) { return key->second.put.create_revision; });
+  ctl::ProgressLine progress;
+  std::uint64_t done = 0;
+  for (const auto* each : keys) {
+    const auto& [key, planned] = *each;
+    QUORATE_RETURN_IF_ERROR(writer.add(key, plan.value_of(planned), planned.put.lease));
+    done += key.size() + planned.put.value_size;
+    progress("writing", done, total);
   }
-  return places.front();
-}
-
-// Removes the keys that exist in the cluster, and returns their number.
-std::size_t remove_existing(Connection& connection, Deletions& deletions) {
-  std::vector<pb::RangeRequest> requests;
-  for (const auto& [key, deletion] : deletions) {
-    requests.emplace_back().set_key(key);
-    requests.back().set_count_only(true);
-  }
-  const auto responses =
-      value_or_fail(connection.call_all<pb::RangeResponse>(kRangePath, requests));
-  for (std::size_t i = 0; i < requests.size(); ++i) {
-    if (responses[i].count() > 0) {
-      deletions.erase(requests[i].key());
-    }
-  }
-  return requests.size() - deletions.size();
-}
-
-std::string plan_of(const Deletions& deletions, std::size_t existing, std::size_t leased) {
-  constexpr std::size_t kShownKeys = 30;
-  std::string text;
-  std::size_t count = 0;
-  for (const auto& [key, deletion] : deletions) {
-    if (++count > kShownKeys) {
-      text += fmt::format("  and {} more\n", deletions.size() - kShownKeys);
-      break;
-    }
-    text += fmt::format("  {}  {}, deleted at {} (revision {})\n", printable(key),
-                        ctl::human_bytes(deletion.put.value_size), describe(deletion.time),
-                        deletion.revision);
-  }
-  text += fmt::format("Keys to bring back: {}\n", deletions.size());
-  if (existing > 0) {
-    text += fmt::format("Keys that exist again, and stay unchanged: {}\n", existing);
-  }
-  if (leased > 0) {
-    text += fmt::format("Keys that had a lease, and need --with-leases: {}\n", leased);
-  }
-  return text;
+  return writer.flush();
 }
 
 void require_confirmation(ctl::Context& context) {
@@ -96,116 +137,31 @@ void require_confirmation(ctl::Context& context) {
   }
 }
 
-// Writes each key in a transaction of its own, because Kubernetes expects each object to have its
-// own revision.
-class KeyWriter {
- public:
-  KeyWriter(Connection& connection, const Replay& replay, std::uint64_t total_bytes)
-      : connection_(connection), replay_(replay), total_bytes_(total_bytes) {}
+UndoPlan select_keys(ctl::Context& context, const Replay& state) {
+  return {state,
+          {context.words().begin() + 1, context.words().end()},
+          context.arguments().text("namespace")};
+}
 
-  Result<void> add(const kv::KeyChange& put) {
-    constexpr std::size_t kMaxRequests = 256;
-    constexpr std::size_t kMaxBytes = std::size_t{4} << 20U;
-    pb::TxnRequest& request = requests_.emplace_back();
-    pb::Compare& is_absent = *request.add_compare();
-    is_absent.mutable_key()->assign(put.key);
-    is_absent.set_target(pb::Compare::CREATE);
-    is_absent.set_create_revision(0);
-    pb::PutRequest& write = *request.add_success()->mutable_request_put();
-    write.mutable_key()->assign(put.key);
-    write.mutable_value()->assign(put.value);
-    write.set_lease(put.lease);
-    if (put.lease != 0) {
-      leases_.insert(put.lease);
-    }
-    pending_bytes_ += put.value_size;
-    if (requests_.size() < kMaxRequests && pending_bytes_ < kMaxBytes &&
-        request.ByteSizeLong() <= kLargeBytes) {
-      return {};
-    }
-    return flush();
+// Completes the plan, shows it with the warnings about its source, and writes the keys.
+void carry_out(ctl::Context& context, Connection& connection, const Replay& state,
+               const Interval& interval, UndoPlan& plan, const std::vector<std::string>& warnings) {
+  plan.remove_existing(connection);
+  if (!context.arguments().on("with-leases")) {
+    plan.remove_leased();
   }
-
-  Result<void> flush() {
-    for (const std::int64_t lease : std::exchange(leases_, {})) {
-      QUORATE_RETURN_IF_ERROR(grant(lease));
-    }
-    if (!requests_.empty() && requests_.back().ByteSizeLong() > kLargeBytes) {
-      QUORATE_RETURN_IF_ERROR(write_large(requests_.back()));
-      requests_.pop_back();
-    }
-    const auto responses =
-        connection_.call_all<pb::TxnResponse>(kTxnPath, std::exchange(requests_, {}));
-    QUORATE_RETURN_IF_ERROR(responses);
-    written_ +=
-        static_cast<std::size_t>(std::ranges::count(*responses, true, &pb::TxnResponse::succeeded));
-    done_bytes_ += std::exchange(pending_bytes_, 0);
-    progress_("writing", done_bytes_, total_bytes_);
-    return {};
+  const std::vector<std::string> of_parents = plan.check_parents(connection);
+  plan.load_values(context.env().files(), interval);
+  context.output().write(plan.describe());
+  for (const auto& each : {warnings, of_parents, plan.check_values()}) {
+    std::ranges::for_each(each, warn);
   }
-
-  [[nodiscard]] std::size_t written() const { return written_; }
-  [[nodiscard]] std::size_t too_large() const { return too_large_; }
-
- private:
-  static constexpr const char* kTxnPath = "/etcdserverpb.KV/Txn";
-  static constexpr std::size_t kLargeBytes = std::size_t{256} << 10U;
-
-  // The transaction is larger than the original put, so it can exceed the cluster's limit. This
-  // must not keep the other keys from coming back.
-  Result<void> write_large(const pb::TxnRequest& request) {
-    const auto response = connection_.call<pb::TxnResponse>(kTxnPath, request);
-    if (!response && response.error().message.find(" large") != std::string::npos) {
-      warn(fmt::format("{} is not back: {}", printable(request.compare(0).key()),
-                       response.error().message));
-      ++too_large_;
-      return {};
-    }
-    QUORATE_RETURN_IF_ERROR(response);
-    written_ += response->succeeded() ? 1 : 0;
-    return {};
+  if (plan.keys().empty()) {
+    return;
   }
-
-  // Grants the lease with its old id, unless it still exists.
-  Result<void> grant(std::int64_t lease) {
-    pb::LeaseGrantRequest request;
-    request.set_id(lease);
-    request.set_ttl(replay_.ttl_of(lease));
-    const auto granted =
-        connection_.call<pb::LeaseGrantResponse>("/etcdserverpb.Lease/LeaseGrant", request);
-    if (!granted && !granted.error().message.starts_with("etcdserver: lease already exists")) {
-      return granted.error();
-    }
-    return {};
-  }
-
-  Connection& connection_;
-  const Replay& replay_;
-  const std::uint64_t total_bytes_;
-  std::vector<pb::TxnRequest> requests_;
-  std::set<std::int64_t> leases_;
-  std::size_t pending_bytes_ = 0;
-  std::uint64_t done_bytes_ = 0;
-  std::size_t written_ = 0;
-  std::size_t too_large_ = 0;
-  ctl::ProgressLine progress_;
-};
-
-// Returns the number of keys that were written.
-std::size_t bring_back(Connection& connection, const Replay& replay, const Interval& interval,
-                       const Deletions& deletions) {
-  std::vector<kv::Revision> revisions;
-  std::uint64_t bytes = 0;
-  for (const auto& [key, deletion] : deletions) {
-    revisions.push_back(deletion.put.revision);
-    bytes += deletion.put.value_size;
-  }
-  KeyWriter writer{connection, replay, bytes};
-  const auto written = replay
-                           .visit_puts(interval, std::move(revisions),
-                                       [&](const auto& put) { return writer.add(put); })
-                           .and_then([&] { return writer.flush(); });
-  if (!written) {
+  require_confirmation(context);
+  KeyWriter writer{connection, state};
+  if (const auto written = write_keys(plan, writer); !written) {
     throw ctl::CommandError{
         ctl::kExitError,
         fmt::format("{}; some keys may be back, and the same command brings back the others",
@@ -217,55 +173,115 @@ std::size_t bring_back(Connection& connection, const Replay& replay, const Inter
                                      "--max-request-bytes of the members, and repeat the command",
                                      writer.written(), writer.too_large())};
   }
-  return writer.written();
+  context.output().write(fmt::format("Keys brought back: {}\n", writer.written()));
 }
 
-int run_undo(ctl::Context& context) {
-  ctl::check_argument_count(context, 2, 2,
-                            "undo expects the folder and a prefix ('' for all keys)");
-  if (!context.arguments().given("from")) {
-    throw ctl::CommandError{ctl::kExitBadArguments,
-                            "undo needs --from; `quorate backup deletions` finds the moment"};
-  }
-  const std::string& prefix = context.words()[1];
-  const Moment from = moment_in(context, "from");
-  const Moment to = moment_in(context, "to");
+void undo_from_folder(ctl::Context& context) {
   const std::vector<History> histories = selected_histories(context, read_backup(context));
-  const Interval& interval = *place_of_span(histories, from, to).interval;
-  warn_of_early_end(context, interval, to);
+  if (!context.arguments().given("as-of")) {
+    throw ctl::CommandError{
+        ctl::kExitBadArguments,
+        "undo needs --as-of with a moment before the mistake; `quorate backup deletions` finds it"};
+  }
+  const Moment as_of = moment_in(context, "as-of");
+  const Moment to = moment_in(context, "to");
+  const Interval& interval = *value_or_fail(find_places(histories, as_of, as_of)).back().interval;
   Connection connection = value_or_fail(Connection::open(context, context.endpoints()));
   const Probe cluster = value_or_fail(connection.probe());
 
-  // A snapshot can contain a deletion that has arrived after it, so it must precede the first
-  // change by its revision.
-  const Moment start{.revision = interval.revision_before(from)};
-  Replay replay = value_or_fail(Replay::open(context.env().files(), interval.snapshot_for(start),
-                                             scratch_path(), ctl::ProgressLine{}));
-  Deletions deletions;
-  succeed_or_fail(replay.advance(
-      interval, to, [&](const kv::KeyChange& deletion, Time time, const KeyState& put) {
-        if (deletion.key.starts_with(prefix) && !from.is_after(deletion.revision.main, time)) {
-          deletions[std::string{deletion.key}] = {deletion.revision.main, time, put};
-        }
-      }));
-  if (cluster.cluster_id != replay.cluster_id()) {
-    warn(fmt::format("the backup is of cluster {:x}, but the keys will be written to cluster {:x}",
-                     replay.cluster_id(), cluster.cluster_id));
+  env::Files& files = context.env().files();
+  Replay state = value_or_fail(
+      Replay::open(files, interval.snapshot_for(as_of), scratch_path(), ctl::ProgressLine{}));
+  succeed_or_fail(state.advance(interval, as_of));
+  if (to.is_before(state.reached().revision, as_of.time.value_or(Time::min()))) {
+    throw ctl::CommandError{ctl::kExitBadArguments, "--to must be after --as-of"};
   }
-  const std::size_t existing = remove_existing(connection, deletions);
-  const std::size_t leased = std::erase_if(deletions, [&](const auto& each) {
-    return each.second.put.lease != 0 && !context.arguments().on("with-leases");
-  });
-  context.output().write(plan_of(deletions, existing, leased));
-  if (deletions.empty()) {
-    return 0;
+  warn_if_behind(as_of, state.reached());
+  if (context.arguments().given("to")) {
+    warn_of_early_end(context, interval, to);
   }
-  require_confirmation(context);
-  const std::size_t written = bring_back(connection, replay, interval, deletions);
-  context.output().write(fmt::format("Keys brought back: {}\n", written));
-  if (written < deletions.size()) {
-    context.output().write(
-        fmt::format("Keys that were created meanwhile: {}\n", deletions.size() - written));
+  UndoPlan plan = select_keys(context, state);
+  plan.read_later_changes(files, interval, to);
+  std::vector<std::string> warnings;
+  if (cluster.cluster_id != state.cluster_id()) {
+    warnings.push_back(
+        fmt::format("the backup is of cluster {:x}, but the keys will be written to cluster {:x}",
+                    state.cluster_id(), cluster.cluster_id));
+  }
+  carry_out(context, connection, state, interval, plan, warnings);
+}
+
+// A snapshot does not name its cluster. But the keys that had been unchanged for the longest time
+// usually still are, if the cluster is the same.
+bool may_be_of_another_cluster(Connection& connection, const Probe& cluster, const Replay& state) {
+  constexpr std::size_t kComparedKeys = 100;
+  std::map<kv::Revision, std::string> oldest;
+  for (const auto& [key, put] : state.keys()) {
+    oldest.emplace(put.revision, key);
+    if (oldest.size() > kComparedKeys) {
+      oldest.erase(std::prev(oldest.end()));
+    }
+  }
+  std::vector<std::string> keys;
+  for (auto& [revision, key] : oldest) {
+    keys.push_back(std::move(key));
+  }
+  int equal = 0;
+  int different = 0;
+  for (const auto& pair : read_keys(connection, keys)) {
+    if (pair) {
+      const auto found = state.keys().find(pair->key());
+      const bool is_equal =
+          found != state.keys().end() && found->second.digest == digest_of(change_of(*pair));
+      ++(is_equal ? equal : different);
+    }
+  }
+  return cluster.revision < state.reached().revision || equal <= different;
+}
+
+void undo_from_snapshot(ctl::Context& context) {
+  const std::string& path = context.words()[0];
+  for (const char* flag : {"as-of", "to", "history"}) {
+    if (context.arguments().given(flag)) {
+      throw ctl::CommandError{
+          ctl::kExitBadArguments,
+          fmt::format("--{} needs the folder of `quorate backup run`, but {} is a file", flag,
+                      path)};
+    }
+  }
+  Connection connection = value_or_fail(Connection::open(context, context.endpoints()));
+  const Probe cluster = value_or_fail(connection.probe());
+  const Replay state =
+      value_or_fail(Replay::open_plain(context.env().files(), path, ctl::ProgressLine{}));
+  UndoPlan plan = select_keys(context, state);
+  std::vector<std::string> warnings{fmt::format(
+      "{} has revision {}, and the cluster is at {}; the later changes of these keys are missing, "
+      "and keys that were deleted on purpose since then come back as well",
+      path, state.reached().revision, cluster.revision)};
+  if (may_be_of_another_cluster(connection, cluster, state)) {
+    warnings.push_back(fmt::format(
+        "{} may be a snapshot of another cluster, because its oldest keys are not those of this "
+        "one; check the file and --endpoints",
+        path));
+  }
+  carry_out(context, connection, state, {}, plan, warnings);
+}
+
+int run_undo(ctl::Context& context) {
+  const bool has_namespace = !context.arguments().text("namespace").empty();
+  ctl::check_argument_count(
+      context, has_namespace ? 1 : 2, SIZE_MAX,
+      "undo expects a folder or a snapshot, and then --namespace or a prefix ('' for all keys)");
+  // An unset variable in a script must not select all namespaces.
+  if (!has_namespace && context.arguments().given("namespace")) {
+    throw ctl::CommandError{ctl::kExitBadArguments, "--namespace is empty"};
+  }
+  env::Files& files = context.env().files();
+  const std::string& source = context.words()[0];
+  if (files.exists(source) && !files.exists(env::join(source, "."))) {
+    undo_from_snapshot(context);
+  } else {
+    undo_from_folder(context);
   }
   return 0;
 }
@@ -273,15 +289,18 @@ int run_undo(ctl::Context& context) {
 }  // namespace
 
 ctl::CtlCommand undo_command() {
+  using ctl::FlagKind;
   return {"undo",
-          "<folder> <prefix>",
+          "<folder or snapshot> [prefix...]",
           "Bring deleted keys back into a running cluster",
-          {kFromFlag,
-           kToFlag,
+          {{"namespace", 'n', FlagKind::kText, "",
+            "Only this namespace of Kubernetes, with its objects"},
+           {"as-of", 0, FlagKind::kText, "", "The moment whose keys and values come back"},
+           {"to", 0, FlagKind::kText, "", "Only the keys that were deleted until this moment"},
            kHistoryFlag,
-           {"with-leases", 0, ctl::FlagKind::kBool, "false",
+           {"with-leases", 0, FlagKind::kBool, "false",
             "Include keys that had a lease, and grant it again"},
-           {"yes", 0, ctl::FlagKind::kBool, "false", "Do not ask for a confirmation"}},
+           {"yes", 0, FlagKind::kBool, "false", "Do not ask for a confirmation"}},
           run_undo,
           kMomentHelp};
 }

@@ -142,6 +142,29 @@ Result<void> check_cluster(Connection& connection, const Probe& cluster, const R
   return compared;
 }
 
+// Waits until the recorder has written again, and has reached the revision.
+Result<void> check_recorder(ctl::Context& context, std::int64_t revision) {
+  const auto last_interval = [&] {
+    const std::vector<History> histories = read_backup(context);
+    return *value_or_fail(find_places(histories, {}, {})).back().interval;
+  };
+  constexpr auto kPollInterval = std::chrono::milliseconds{200};
+  client::CallEventQueue no_events;  // the folder may be remote, so it must be polled
+  const Interval before = last_interval();
+  const Instant deadline = context.env().now() + context.command_timeout();
+  for (Interval now = before; now.to == before.to || now.last_revision < revision;
+       now = last_interval()) {
+    if (context.env().now() > deadline) {
+      return invalid(fmt::format(
+          "the backup no longer follows the cluster: it ends at {} with revision {}, and the "
+          "cluster is at {}; check that `quorate backup run` is running, and read its log",
+          describe(now.to), now.last_revision, revision));
+    }
+    no_events.next(kPollInterval);
+  }
+  return {};
+}
+
 int run_verify(ctl::Context& context) {
   ctl::check_argument_count(context, 1, 1, "verify expects one argument: the folder");
   const std::vector<History> histories = read_backup(context);
@@ -175,6 +198,7 @@ int run_verify(ctl::Context& context) {
   context.output().write(fmt::format(
       "The {} keys at revision {} are equal in the backup and in the cluster, which is at {}.\n",
       replay.keys().size(), replay.reached().revision, probe.revision));
+  succeed_or_fail(check_recorder(context, probe.revision));
   return 0;
 }
 
@@ -186,6 +210,7 @@ ctl::CtlCommand verify_command() {
           "Check all files, and compare the latest state with the cluster",
           {},
           run_verify,
+          "If a cluster answers, the backup must also follow it within --command-timeout.\n"
           "The command unpacks snapshots in $TMPDIR, which needs room for two of them.\n"};
 }
 

@@ -13,6 +13,7 @@ TEST(Moments, AreRevisionsTimesWithAZoneOrAges) {
   EXPECT_EQ(describe(parse_moment("2026-12-30T19:00:00+01:00", now).value()),
             "2026-12-30T18:00:00.000Z");
   EXPECT_EQ(describe(parse_moment("10m", now).value()), "2026-12-30T18:13:22.123Z");
+  EXPECT_EQ(describe(parse_moment("2d", now).value()), "2026-12-28T18:23:22.123Z");
   EXPECT_EQ(time_in_name(name_of(now)), now);
   for (const char* wrong : {"0", "-5", "2026-12-30T18:00:00", "infinite-future", "yesterday"}) {
     EXPECT_FALSE(parse_moment(wrong, now).has_value()) << wrong;
@@ -40,12 +41,84 @@ TEST(Bursts, SteadyTurnoverIsNoneButALossWithinItIsOne) {
   }
   add("/registry/events/new", false);
   turn_over();
-  const std::vector<Burst> bursts = finder.finish();
+  const std::vector<Burst> bursts = std::move(finder).finish();
   ASSERT_EQ(bursts.size(), 1U);
   EXPECT_EQ(bursts[0].first_revision, first);
   EXPECT_EQ(bursts[0].last_revision, first + 24);
   EXPECT_EQ(bursts[0].common_prefix, "/registry/secrets/shop/");
   EXPECT_THAT(bursts[0].folders, testing::ElementsAre(testing::Pair("/registry/secrets/", 25)));
+}
+
+class KubernetesBursts : public testing::Test {
+ protected:
+  void put(const std::string& key, std::int64_t version, std::string_view value = {}) {
+    finder_.add({.revision = {++revision_, 0}, .version = version, .key = key, .value = value},
+                now_);
+  }
+  void for_secrets(bool deletes) {
+    for (int i = 0; i < 30; ++i) {
+      const std::string key = "/registry/secrets/shop/" + std::to_string(i);
+      if (deletes) {
+        remove(key);
+      } else {
+        put(key, 1);
+      }
+    }
+  }
+  void remove(const std::string& key) {
+    finder_.add({.revision = {++revision_, 0}, .tombstone = true, .key = key}, now_);
+  }
+  std::vector<Burst> bursts() { return std::move(finder_).finish(); }
+
+  // A namespace in protobuf, whose metadata has only a deletionTimestamp.
+  const std::string marked_{"k8s\0\n\x0f\n\x02v1\x12\tNamespace\x12\x04\n\x02\x4a\0", 27};
+  const std::string encrypted_ = "k8s:enc:aescbc:v1:key1:data";
+  const std::string shop_ = "/registry/namespaces/shop";
+  BurstFinder finder_{20};
+  std::int64_t revision_ = 1;
+  Time now_ = time_of(1000);
+};
+
+TEST_F(KubernetesBursts, ASlowDeletionOfANamespaceIsOneBurstThatBeginsWithItsMarking) {
+  put(shop_, 2, marked_);
+  for_secrets(true);
+  now_ += std::chrono::hours{1};
+  put(shop_, 3, marked_);
+  remove("/registry/secrets/bank/shop");
+  remove(shop_);
+  const std::vector<Burst> found = bursts();
+  ASSERT_EQ(found.size(), 1U);
+  EXPECT_EQ(found[0].parent.value().describe(), "namespace shop");
+  EXPECT_EQ(found[0].first_revision, 2);
+  EXPECT_EQ(found[0].last_revision, revision_);
+  EXPECT_EQ(found[0].deletions, 31);
+}
+
+TEST_F(KubernetesBursts, AnEncryptedNamespaceWasMarkedAfterItHadLastGrown) {
+  put(shop_, 2, encrypted_);
+  for_secrets(false);
+  put(shop_, 3, encrypted_);
+  const std::int64_t marking = revision_;
+  for_secrets(true);
+  put(shop_, 4, encrypted_);
+  remove(shop_);
+  const std::vector<Burst> found = bursts();
+  ASSERT_EQ(found.size(), 1U);
+  EXPECT_EQ(found[0].first_revision, marking);
+}
+
+TEST_F(KubernetesBursts, AChangeOfAnEncryptedNamespaceHidesNoDeletionInIt) {
+  put(shop_, 2, encrypted_);
+  for_secrets(true);
+  const std::vector<Burst> found = bursts();
+  ASSERT_EQ(found.size(), 1U);
+  EXPECT_FALSE(found[0].parent.has_value());
+}
+
+TEST_F(KubernetesBursts, ABurstBeginsWithTheMarkingOfItsObjects) {
+  put("/registry/secrets/shop/7", 2, marked_);
+  for_secrets(true);
+  EXPECT_EQ(bursts().at(0).first_revision, 2);
 }
 
 }  // namespace

@@ -46,7 +46,7 @@ class RecordedCluster {
     add_snapshot("/plain", 1);
   }
 
-  // Records more revisions, in random fragments, blocks and files.
+  // Records more revisions, in random blocks and files.
   void record(int revisions) {
     ChangeLog log{files, history, read_last_sample(files, read()).value()};
     states.resize(static_cast<std::size_t>(log.revision()) + 1);
@@ -55,10 +55,10 @@ class RecordedCluster {
       log.add_probe(revision - 1, arrival_of(revision) - std::chrono::milliseconds{500});
       std::vector<mvccpb::Event> events = next_revision();
       for (mvccpb::Event& event : events) {
-        etcdserverpb::WatchResponse response;
-        *response.add_events() = event;
-        response.set_fragment(&event != &events.back());
-        log.add(response, arrival_of(revision)).value();
+        log.add(event, arrival_of(revision)).value();
+        if (&event == &events.back()) {
+          log.end_revision();
+        }
         for (const std::int64_t lease : log.take_new_leases()) {
           log.add_lease(lease, 100 + lease);
         }

@@ -1,0 +1,120 @@
+#include "server/tools/continuous_backup/kubernetes.h"
+
+#include <algorithm>
+
+#include <absl/strings/str_split.h>
+#include <fmt/format.h>
+#include <google/protobuf/unknown_field_set.h>
+
+namespace quorate::backup::kubernetes {
+namespace {
+
+using namespace std::string_view_literals;
+
+constexpr std::string_view kNamespaces = "namespaces/";
+constexpr std::string_view kDefinitions = "apiextensions.k8s.io/customresourcedefinitions/";
+// Built-in objects are stored as protobuf messages after this prefix, and all others as JSON.
+constexpr std::string_view kProtobufPrefix = "k8s\0"sv;
+constexpr std::string_view kEncryptedPrefix = "k8s:enc:";
+
+bool contains(std::string_view text, std::string_view part) { return text.find(part) != text.npos; }
+
+// Returns the content of a nested message or a string in a protobuf message.
+std::optional<std::string> field_of(std::string_view message, int number) {
+  google::protobuf::UnknownFieldSet fields;
+  fields.ParseFromArray(message.data(), static_cast<int>(message.size()));
+  for (int i = 0; i < fields.field_count(); ++i) {
+    const google::protobuf::UnknownField& field = fields.field(i);
+    if (field.number() == number &&
+        field.type() == google::protobuf::UnknownField::TYPE_LENGTH_DELIMITED) {
+      return std::string{field.length_delimited()};
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::string Parent::key() const {
+  return fmt::format("{}{}{}", root, kind == Kind::kNamespace ? kNamespaces : kDefinitions, name);
+}
+
+// The name of a definition is PLURAL.GROUP.
+std::string Parent::prefix_of_objects() const {
+  const std::size_t dot = name.find('.');
+  return kind == Kind::kNamespace
+             ? root
+             : fmt::format("{}{}/{}/", root, name.substr(dot + 1), name.substr(0, dot));
+}
+
+std::string Parent::describe() const {
+  return (kind == Kind::kNamespace ? "namespace " : "CustomResourceDefinition ") + name;
+}
+
+std::optional<Parent> parent_with_key(std::string_view key) {
+  const std::string_view folder = key.substr(0, key.rfind('/') + 1);
+  for (const auto& [kind, resource] : {std::pair{Parent::Kind::kNamespace, kNamespaces},
+                                       std::pair{Parent::Kind::kDefinition, kDefinitions}}) {
+    const std::string_view root = folder.substr(0, folder.size() - resource.size());
+    if (folder.ends_with(resource) && root.ends_with('/') && folder != key) {
+      return Parent{kind, std::string{root}, std::string{key.substr(folder.size())}};
+    }
+  }
+  return std::nullopt;
+}
+
+// After the root, a key has one of these forms. Only a group has a dot.
+//     RESOURCE/NAME           RESOURCE/NAMESPACE/NAME           services/specs/NAMESPACE/NAME
+//     GROUP/RESOURCE/NAME     GROUP/RESOURCE/NAMESPACE/NAME
+std::vector<std::string> parent_keys_of(std::string_view root, std::string_view key) {
+  std::vector<std::string> parents;
+  if (!key.starts_with(root)) {
+    return parents;
+  }
+  const std::vector<std::string> parts = absl::StrSplit(std::string{key.substr(root.size())}, '/');
+  const bool has_group = contains(parts[0], ".");
+  if (parts.size() == 4 || (parts.size() == 3 && !has_group)) {
+    parents.push_back(fmt::format("{}{}{}", root, kNamespaces, parts[parts.size() - 2]));
+  }
+  if (has_group && (parts.size() == 3 || parts.size() == 4)) {
+    parents.push_back(fmt::format("{}{}{}.{}", root, kDefinitions, parts[1], parts[0]));
+  }
+  return parents;
+}
+
+bool is_object(std::string_view value) {
+  return value.starts_with(kProtobufPrefix) || value.starts_with(kEncryptedPrefix) ||
+         (value.starts_with('{') && contains(value, R"("apiVersion":")"));
+}
+
+bool may_be_parent(std::string_view value) {
+  return value.starts_with(kEncryptedPrefix) ||
+         value.starts_with("k8s\0\n\x0f\n\x02v1\x12\tNamespace"sv) ||
+         value.starts_with(R"({"kind":"Namespace","apiVersion":"v1")") ||
+         value.starts_with(R"({"kind":"CustomResourceDefinition")");
+}
+
+bool is_marked_for_deletion(std::string_view value) {
+  if (!value.starts_with(kProtobufPrefix)) {
+    return value.starts_with('{') && contains(value, R"("deletionTimestamp":")");
+  }
+  constexpr int kObject = 2;             // in runtime.Unknown
+  constexpr int kMetadata = 1;           // in every object
+  constexpr int kDeletionTimestamp = 9;  // in ObjectMeta
+  const std::string object = field_of(value.substr(kProtobufPrefix.size()), kObject).value_or("");
+  return field_of(field_of(object, kMetadata).value_or(""), kDeletionTimestamp).has_value();
+}
+
+// An encrypted value begins with k8s:enc:PROVIDER:VERSION:KEY:
+std::optional<std::string> encryption_key_of(std::string_view value) {
+  if (!value.starts_with(kEncryptedPrefix)) {
+    return std::nullopt;
+  }
+  value.remove_prefix(kEncryptedPrefix.size());
+  int colons = 0;
+  return std::string{value.begin(), std::ranges::find_if(value, [&](char each) {
+                       return each == ':' && ++colons == 3;
+                     })};
+}
+
+}  // namespace quorate::backup::kubernetes
