@@ -47,6 +47,7 @@ NETWORK = {"cniVersion": "0.4.0", "name": "pods", "type": "bridge", "bridge": "p
 KUBELET = {
     "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration",
     "containerRuntimeEndpoint": "unix:///run/containerd/containerd.sock", "volumePluginDir": f"{STATE}/plugins",
+    "staticPodPath": f"{STATE}/manifests",
     "clusterDNS": [NODE_ADDRESS], "clusterDomain": "cluster.local", "resolvConf": "",
     "authentication": {"webhook": {"enabled": False}, "anonymous": {"enabled": True}}, "authorization": {"mode": "AlwaysAllow"},
     # With these settings, the kubelet changes neither cgroups nor the kernel's settings.
@@ -77,12 +78,14 @@ def import_archive(archive):
     execute("ctr", "--namespace=k8s.io", "images", "import", archive)
 
 
-def import_program(name, program, aliases, entrypoint=()):
-    """Creates the image `name`, which has a program under each of its aliases, and its shared libraries."""
+def import_program(name, program, aliases, entrypoint=(), tools=()):
+    """Creates the image `name`, which has a program under each of its aliases, these tools of PATH, and their libraries."""
     layer = io.BytesIO()
     with tarfile.open(fileobj=layer, mode="w", dereference=True) as files:
-        for library in re.findall(r"(/\S+) \(0x", execute("ldd", program, check=False)):
+        for library in set(re.findall(r"(/\S+) \(0x", execute("ldd", program, *map(shutil.which, tools), check=False))):
             files.add(library)
+        for tool in tools:
+            files.add(shutil.which(tool), f"bin/{tool}")
         files.add(program, f"bin/{aliases[0]}")
         for alias in aliases[1:]:
             link = tarfile.TarInfo(f"bin/{alias}")
@@ -153,6 +156,7 @@ def print_pods():
 
 def prepare_node():
     (STATE / "cni").mkdir(parents=True)
+    (STATE / "manifests").mkdir()
     (STATE / "cni/pods.conf").write_text(json.dumps(NETWORK))
     (STATE / "containerd.toml").write_text(CONTAINERD)
     (STATE / "kubelet.json").write_text(json.dumps(KUBELET))
