@@ -216,6 +216,8 @@ step(night waits etcd_suite ${with_night_packages} ${night_pytest} tests/server/
 step(night waits clients_newest ${pytest} ${client_tests} --etcd=newest)
 step(night waits ctl_newest ${pytest} tests/server/ctl --etcd=newest)
 step(night alone kubeadm ${with_night_packages} scripts/with-kubernetes ${night_pytest} tests/server/kubeadm_test.py -k with_quorate)
+step(night alone undo_exercise ${with_night_packages} scripts/with-kubernetes ${night_pytest} tests/server/undo_kubernetes_test.py)
+step(night alone etcd_backup ${with_night_packages} scripts/with-kubernetes --node ${night_pytest} tests/release/etcd_backup_test.py)
 step(night alone fleet_all_steps ${fleet} -k "not (data_race or eight_gigabytes or stop_growing)")
 step(night alone fleet_8gb ${fleet} -k eight_gigabytes)
 step(night alone fleet_levelling_off ${fleet} -k stop_growing)

@@ -1,0 +1,185 @@
+"""Makes three mistakes under Kubernetes' controllers, and undoes them with the commands that docs/server/undo.md and
+`quorate backup deletions` print. Run this file with scripts/with-kubernetes."""
+
+import base64
+import contextlib
+import itertools
+import json
+import re
+import shlex
+import subprocess
+import time
+
+import pytest
+
+from harness import run
+from harness.backup import Recorder
+from harness.kubeadm import Client, control_plane, execute, wait_until
+from harness.pages import blocks
+
+CONTROLLERS = ("namespace,garbagecollector,deployment,replicaset,serviceaccount,pvc-protection,pv-protection,"
+               "persistentvolume-binder")
+NAMESPACES = "/api/v1/namespaces"
+DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+GROUPS = {"configmaps": "/api/v1", "secrets": "/api/v1", "services": "/api/v1", "persistentvolumeclaims": "/api/v1",
+          "pods": "/api/v1", "deployments": "/apis/apps/v1", "widgets": "/apis/example.com/v1"}
+ENCRYPTION = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration", "resources": [{
+    "resources": ["*.*"], "providers": [{"aescbc": {"keys": [{"name": "key1", "secret": base64.b64encode(bytes(32)).decode()}]}}]}]}
+
+
+def path_of(namespace, kind):
+    return f"{GROUPS[kind]}/namespaces/{namespace}/{kind}"
+
+
+class Kubernetes:
+    def __init__(self, host):
+        self.client, self.canaries = Client(host), itertools.count()
+
+    def create(self, path, name, **fields):
+        assert self.client.call("POST", path, {"metadata": {"name": name}, **fields})
+
+    def items(self, path):
+        return (self.client.call("GET", path) or {}).get("items", [])
+
+    def wait(self, what, condition):
+        wait_until(what, lambda: condition() or time.sleep(0.5))
+
+    def delete(self, path):
+        assert self.client.call("DELETE", path)
+        collection, _, name = path.rpartition("/")
+        self.wait(f"{name} is gone", lambda: name not in [each["metadata"]["name"] for each in self.items(collection)])
+
+    def define_widgets(self):
+        self.create(DEFINITIONS, "widgets.example.com", spec={
+            "group": "example.com", "scope": "Namespaced", "names": {"plural": "widgets", "kind": "Widget"},
+            "versions": [{"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}]})
+        self.wait("widgets are served", lambda: self.client.call("GET", path_of("default", "widgets")))
+
+    def fill(self, namespace):
+        self.create(NAMESPACES, namespace)
+        for number in range(15):
+            self.create(path_of(namespace, "configmaps"), f"map-{number}", data={"number": str(number)})
+            self.create(path_of(namespace, "widgets"), f"widget-{number}", apiVersion="example.com/v1", kind="Widget")
+        self.create(path_of(namespace, "secrets"), "shop", stringData={"password": "secret"})
+        self.create(path_of(namespace, "services"), "web", spec={"ports": [{"port": 80}]})
+        storage = {"accessModes": ["ReadWriteOnce"]}
+        self.create("/api/v1/persistentvolumes", namespace,
+                    spec={**storage, "capacity": {"storage": "1Gi"}, "hostPath": {"path": "/none"}})
+        self.create(path_of(namespace, "persistentvolumeclaims"), "data",
+                    spec={**storage, "volumeName": namespace, "resources": {"requests": {"storage": "1Gi"}}})
+        self.create(path_of(namespace, "deployments"), "web", spec={
+            "replicas": 3, "selector": {"matchLabels": {"app": "web"}},
+            "template": {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [{"name": "web", "image": "none"}]}}})
+
+    def state(self):
+        """Returns the objects of both namespaces. The controllers may replace pods, so these are only counted."""
+        def summary(item):
+            return item["metadata"]["uid"], item["metadata"].get("deletionTimestamp"), item.get("status", {}).get("phase")
+
+        paths = [NAMESPACES, DEFINITIONS, "/api/v1/persistentvolumes",
+                 *(path_of(namespace, kind) for namespace in ("shop", "bank") for kind in GROUPS)]
+        return {path: len(self.items(path)) if path.endswith("pods") else sorted(map(summary, self.items(path)))
+                for path in paths}
+
+    def let_controllers_act(self):
+        """Lets the garbage collector and the namespace controller delete something, so they have seen the earlier writes."""
+        name = f"canary-{next(self.canaries)}"
+        self.create(NAMESPACES, name)
+        owner = {"apiVersion": "v1", "kind": "ConfigMap", "name": "missing", "uid": "missing"}
+        assert self.client.call("POST", path_of(name, "configmaps"), {"metadata": {"name": "orphan", "ownerReferences": [owner]}})
+        self.wait("the orphan is collected", lambda: not self.items(path_of(name, "configmaps")))
+        self.delete(f"{NAMESPACES}/{name}")
+
+
+class Operator:
+    def __init__(self, host, quorate, root):
+        self.host, self.quorate, self.root, self.folder = host, quorate, root, host.folder.parent
+        self.recorder = Recorder(quorate, self.folder)
+        self.recorder.connection = host.client_flags()[2:]
+
+    def run(self, command, *flags):
+        done = run(self.quorate, *shlex.split(command), *self.host.client_flags(), *flags, cwd=self.folder, input="")
+        print(f"$ quorate {command}", *[line for line in done.stdout.splitlines() if not line.startswith("  /")], done.stderr,
+              sep="\n")
+        return done
+
+    def guide(self, pattern):
+        """Returns the command of the guide that matches the pattern."""
+        text = "".join(text for _, text in blocks("docs/server/undo.md", "console")).replace("\\\n", "")
+        command, = re.findall(rf"^\$ quorate (backup {pattern})$", text, re.M)
+        return command.replace("/registry/", self.root)
+
+    def printed_command(self, pattern, title):
+        """Runs the guide's `deletions`, and returns the last command that it prints under this title."""
+        self.recorder.wait_for(self.host.read("get", "any")["header"]["revision"])
+        return re.findall(rf"{title}.*?quorate (backup undo [^\n]*)", self.run(self.guide(pattern)).stdout, re.S)[-1]
+
+    def undo(self, command):
+        done = self.run(command, "--yes")
+        assert done.returncode == 0 and "marked" not in done.stderr and "another cluster" not in done.stderr
+        return done.stderr
+
+
+@contextlib.contextmanager
+def controllers(host):
+    with (host.folder / "controllers.log").open("w") as log, subprocess.Popen(
+            ["kube-controller-manager", f"--kubeconfig={host.folder}/super-admin.conf", "--leader-elect=false",
+             "--secure-port=0", f"--controllers={CONTROLLERS}"], stdout=log, stderr=log) as process:
+        try:
+            yield
+        finally:
+            process.kill()
+
+
+@pytest.mark.night
+@pytest.mark.parametrize("server, root", [("etcd", "/registry/"), ("quorate", "/registry/"), ("etcd", "/encrypted/a/")],
+                         ids=["etcd", "quorate", "encrypted_under_another_prefix"])
+def test_the_undone_objects_stay_after_the_controllers_have_acted(quorate, server, root):
+    is_encrypted = root != "/registry/"
+
+    def adapt(host):
+        host.api_server.set_flag("--etcd-prefix", root.rstrip("/"))
+        if is_encrypted:
+            (host.folder / "encryption.json").write_text(json.dumps(ENCRYPTION))
+            host.api_server.set_flag("--encryption-provider-config", host.folder / "encryption.json")
+
+    with (control_plane("undo", quorate if server == "quorate" else "etcd", adapt, size=1) as [host], controllers(host),
+          contextlib.ExitStack() as cleanup):
+        kubernetes, operator = Kubernetes(host), Operator(host, quorate, root)
+        cleanup.callback(operator.recorder.kill)
+        operator.recorder.begin([host])
+        kubernetes.define_widgets()
+        for namespace in "shop", "bank":
+            kubernetes.fill(namespace)
+        kubernetes.wait("the pods exist, and the claims are bound", lambda: all(
+            len(kubernetes.items(path_of(each, "pods"))) == 3
+            and kubernetes.items(path_of(each, "persistentvolumeclaims"))[0]["status"]["phase"] == "Bound"
+            for each in ("shop", "bank")))
+        kubernetes.create(path_of("bank", "configmaps"), "obsolete")
+        execute("etcdctl", *host.client_flags(), "snapshot", "save", operator.folder / "last-night.db")
+        kubernetes.delete(path_of("bank", "configmaps") + "/obsolete")  # it must not come back
+        expected = kubernetes.state()
+
+        # Each mistake has the guide's commands for a folder and for a snapshot, and the title that `deletions` prints.
+        everything = r"deletions backup --from 1h"
+        for path, deletions, title, from_snapshot in (
+                (path_of("shop", "deployments") + "/web", r"deletions .*/deployments/.*", "1 keys", r"undo last.*/deployments/.*"),
+                (f"{NAMESPACES}/shop", everything, "namespace shop was deleted", r"undo last.* --namespace shop"),
+                (f"{DEFINITIONS}/widgets.example.com", everything, "widgets.example.com was deleted", r"undo last.*/widgets/")):
+            for source in "folder", "snapshot":
+                kubernetes.delete(path)
+                kubernetes.let_controllers_act()
+                assert kubernetes.state() != expected
+                warnings = operator.undo(operator.printed_command(deletions, title) if source == "folder"
+                                         else operator.guide(from_snapshot))
+                assert ("encrypted with aescbc:v1:key1" in warnings) == is_encrypted
+                kubernetes.let_controllers_act()
+                kubernetes.wait(f"{path} is back from the {source}", lambda: kubernetes.state() == expected)
+
+        # A finalizer keeps the namespace from going away.
+        held = path_of("shop", "configmaps")
+        assert kubernetes.client.call("POST", held, {"metadata": {"name": "held", "finalizers": ["example.com/hold"]}})
+        assert kubernetes.client.call("DELETE", f"{NAMESPACES}/shop")
+        kubernetes.wait("only the held object is left", lambda: len(kubernetes.items(held)) == 1)
+        refused = operator.run(operator.guide(r"undo last.* --namespace shop"))
+        assert "still deleting" in refused.stderr and ("Type `yes`" in refused.stdout) == is_encrypted
