@@ -42,7 +42,7 @@ quorate_module(ctl FOLDERS tools/ctl DEPS flags grpc_client server_proto env_tls
 quorate_module(continuous_backup
   FOLDERS tools/continuous_backup
   DEPS ctl grpc_client server server_log server_http server_proto store wire env base
-  LINK quorate_zstd absl::time)
+  LINK quorate_zstd absl::time nlohmann_json::nlohmann_json)
 
 quorate_module(cli
   FOLDERS cli

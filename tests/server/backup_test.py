@@ -726,7 +726,7 @@ def object_of(kind, is_marked=False):
     return json.dumps({"kind": kind, "apiVersion": "v1", "metadata": metadata}, separators=(",", ":"))
 
 
-SHOP = [f"/k8s/{key}" for key in ("namespaces/shop", "services/specs/shop/web", "example.com/widgets/shop/a", "secrets/shop/a")]
+SHOP = [f"/k8s/{key}" for key in ("namespaces/shop", "services/specs/shop/web", "example.com/widgets/shop/a", "pods/shop/a")]
 NOT_SHOP = [f"/k8s/{key}" for key in ("namespaces/shop2", "secrets/shop2/shop", "example.com/shop/a", "nodes/shop",
                                       "example.com/namespaces/shop", "example.com/shop/shop2/a")]
 
@@ -758,11 +758,26 @@ def test_the_printed_command_brings_back_a_namespace_from_before_its_marking(mod
     model.delete(SHOP[0])
     backup.wait_for(model.revision)
     assert "marked 1 of these" in run(*backup.words("undo", "--namespace=shop", f"--as-of={marking}"), input="").stderr
-    assert "no longer exists" in run(*backup.words("undo", "/k8s/secrets/", f"--as-of={marking}"), input="").stderr
+    assert "no longer exists" in run(*backup.words("undo", "/k8s/pods/", f"--as-of={marking}"), input="").stderr
     assert "did not exist" in backup.error_of("undo", "--namespace=shoq", f"--as-of={marking}")
     assert printed_command().stderr == ""
     state = state_of(model.member)
     assert values_of(state) == expected and in_order_of_creation(state, SHOP)
+
+
+@night
+def test_undo_names_a_secret_that_was_replaced_or_is_deleted_again(model, backup, folder):
+    backup.begin([model.member])
+    create_shop(model)
+    replaced, collected = "/k8s/secrets/shop/replaced", "/k8s/secrets/shop/collected"
+    before = model.put_all({replaced: object_of("Secret"), collected: object_of("Secret")})
+    model.delete("/k8s/secrets/shop/")
+    backup.wait_for(model.put(replaced, object_of("Secret")))
+    words = backup.words("undo", "--namespace=shop", f"--as-of={before}", "--yes")
+    with background(*words, stderr=subprocess.PIPE) as undo:
+        until(lambda: model.member.call("kv/deleterange", key=encoded(collected)).get("deleted"))
+        warnings, _, error = undo.communicate()[1].partition("Error: ")
+    assert undo.returncode == 1 and f"{replaced} was created again" in warnings and collected in error
 
 
 @with_both

@@ -17,12 +17,13 @@ from harness.backup import Recorder
 from harness.kubeadm import Client, control_plane, execute, wait_until
 from harness.pages import blocks
 
-CONTROLLERS = ("namespace,garbagecollector,deployment,replicaset,serviceaccount,pvc-protection,pv-protection,"
+CONTROLLERS = ("namespace,garbagecollector,deployment,replicaset,statefulset,serviceaccount,pvc-protection,pv-protection,"
                "persistentvolume-binder")
 NAMESPACES = "/api/v1/namespaces"
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 GROUPS = {"configmaps": "/api/v1", "secrets": "/api/v1", "services": "/api/v1", "persistentvolumeclaims": "/api/v1",
-          "pods": "/api/v1", "deployments": "/apis/apps/v1", "widgets": "/apis/example.com/v1"}
+          "pods": "/api/v1", "deployments": "/apis/apps/v1", "statefulsets": "/apis/apps/v1",
+          "serviceaccounts": "/api/v1", "widgets": "/apis/example.com/v1"}
 ENCRYPTION = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration", "resources": [{
     "resources": ["*.*"], "providers": [{"aescbc": {"keys": [{"name": "key1", "secret": base64.b64encode(bytes(32)).decode()}]}}]}]}
 
@@ -70,6 +71,27 @@ class Kubernetes:
         self.create(path_of(namespace, "deployments"), "web", spec={
             "replicas": 3, "selector": {"matchLabels": {"app": "web"}},
             "template": {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [{"name": "web", "image": "none"}]}}})
+
+    def add_late_claims(self, namespace):
+        """Creates a StatefulSet that is older than one of its claims, and one that has adopted an older claim."""
+        claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+        claims, sets = path_of(namespace, "persistentvolumeclaims"), path_of(namespace, "statefulsets")
+
+        def create_set(name, replicas, when_deleted):
+            self.create(sets, name, spec={
+                "replicas": replicas, "selector": {"matchLabels": {"app": name}}, "podManagementPolicy": "Parallel",
+                "persistentVolumeClaimRetentionPolicy": {"whenDeleted": when_deleted},
+                "volumeClaimTemplates": [{"metadata": {"name": "disk"}, "spec": claim}],
+                "template": {"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": name, "image": "none"}]}}})
+
+        create_set("scaled", 0, "Retain")
+        self.create(claims, "disk-adopting-0", spec=claim)
+        for number in range(50):
+            self.create(path_of(namespace, "configmaps"), f"between-{number}")
+        create_set("adopting", 1, "Delete")
+        assert self.client.call("PUT", f"{sets}/scaled/scale", {"metadata": {"name": "scaled"}, "spec": {"replicas": 1}})
+        self.wait("the StatefulSets have their pods and claims", lambda: len(self.items(path_of(namespace, "pods"))) == 5
+                  and any("ownerReferences" in each["metadata"] for each in self.items(claims)))
 
     def state(self):
         """Returns the objects of both namespaces. The controllers may replace pods, so these are only counted."""
@@ -155,6 +177,8 @@ def test_the_undone_objects_stay_after_the_controllers_have_acted(quorate, serve
             len(kubernetes.items(path_of(each, "pods"))) == 3
             and kubernetes.items(path_of(each, "persistentvolumeclaims"))[0]["status"]["phase"] == "Bound"
             for each in ("shop", "bank")))
+        if not is_encrypted:  # the order of these objects depends on their values
+            kubernetes.add_late_claims("shop")
         kubernetes.create(path_of("bank", "configmaps"), "obsolete")
         execute("etcdctl", *host.client_flags(), "snapshot", "save", operator.folder / "last-night.db")
         kubernetes.delete(path_of("bank", "configmaps") + "/obsolete")  # it must not come back
@@ -163,7 +187,7 @@ def test_the_undone_objects_stay_after_the_controllers_have_acted(quorate, serve
         # Each mistake has the guide's commands for a folder and for a snapshot, and the title that `deletions` prints.
         everything = r"deletions backup --from 1h"
         for path, deletions, title, from_snapshot in (
-                (path_of("shop", "deployments") + "/web", r"deletions .*/deployments/.*", "1 keys", r"undo last.*/deployments/.*"),
+                (path_of("shop", "deployments") + "/web", r"deletions .*/deployments/.*", "1 key", r"undo last.*/deployments/.*"),
                 (f"{NAMESPACES}/shop", everything, "namespace shop was deleted", r"undo last.* --namespace shop"),
                 (f"{DEFINITIONS}/widgets.example.com", everything, "widgets.example.com was deleted", r"undo last.*/widgets/")):
             for source in "folder", "snapshot":

@@ -128,7 +128,7 @@ void BurstFinder::on_put_of_parent(kubernetes::Parent parent, const kv::KeyChang
     deletion.burst.parent = std::move(parent);
     extend(deletion.burst, put.revision.main, time);
   }
-  deletion.is_encrypted = is_encrypted;
+  deletion.burst.is_start_guessed = is_encrypted;
   deletion.last_put = time;
   deletion.growth = 0;
 }
@@ -136,7 +136,7 @@ void BurstFinder::on_put_of_parent(kubernetes::Parent parent, const kv::KeyChang
 std::vector<Burst> BurstFinder::finish() && {
   end_burst();
   for (auto& [key, deletion] : parents_) {
-    if (!deletion.is_encrypted) {
+    if (!deletion.burst.is_start_guessed) {
       deletion.burst.is_finished = false;
       deleted_parents_.push_back(std::move(deletion));
     }

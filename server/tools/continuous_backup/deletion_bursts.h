@@ -36,7 +36,8 @@ struct Burst {
   std::string common_prefix = {};
   std::map<std::string, std::int64_t> folders = {};  // the deletions by folder_of()
   std::optional<kubernetes::Parent> parent = {};
-  bool is_finished = true;  // false if the parent still exists
+  bool is_start_guessed = false;  // the parent is encrypted
+  bool is_finished = true;        // false if the parent still exists
 };
 
 class BurstFinder {
@@ -55,7 +56,6 @@ class BurstFinder {
   // A parent that is marked for deletion, or that is encrypted and has changed.
   struct ParentDeletion {
     Burst burst;
-    bool is_encrypted = false;
     Time last_put;
     std::int64_t growth = 0;                   // of the number of its objects since `last_put`
     std::vector<std::int64_t> revisions = {};  // of its deletions

@@ -229,9 +229,17 @@ std::string burst_as_json(const std::string& folder, const History& history, con
 
 std::string burst_as_text(const std::string& folder, const History& history, const Burst& burst) {
   constexpr std::size_t kShownFolders = 5;
-  const std::string pace =
-      burst.to == burst.from ? "at once" : "within " + ctl::human_duration(burst.to - burst.from);
-  std::string what = fmt::format("{} keys were deleted {}", burst.deletions, pace);
+  std::string what = burst.deletions == 1 ? "1 key was deleted"
+                                          : fmt::format("{} keys were deleted", burst.deletions);
+  // Several revisions have the same time if they have reached the recorder late.
+  if (burst.to > burst.from) {
+    what += " within " + ctl::human_duration(burst.to - burst.from);
+  } else if (burst.first_revision == burst.last_revision && burst.deletions > 1) {
+    what += " at once";
+  }
+  if (burst.is_start_guessed) {
+    what += " (the marking is encrypted, so --as-of is a guess; check the plan)";
+  }
   if (burst.parent) {
     what = fmt::format("{} {} deleted; {}", burst.parent->describe(),
                        burst.is_finished ? "was" : "is still being", what);

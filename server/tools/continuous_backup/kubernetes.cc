@@ -1,10 +1,12 @@
 #include "server/tools/continuous_backup/kubernetes.h"
 
 #include <algorithm>
+#include <array>
 
 #include <absl/strings/str_split.h>
 #include <fmt/format.h>
 #include <google/protobuf/unknown_field_set.h>
+#include <nlohmann/json.hpp>
 
 namespace quorate::backup::kubernetes {
 namespace {
@@ -19,18 +21,31 @@ constexpr std::string_view kEncryptedPrefix = "k8s:enc:";
 
 bool contains(std::string_view text, std::string_view part) { return text.find(part) != text.npos; }
 
-// Returns the content of a nested message or a string in a protobuf message.
-std::optional<std::string> field_of(std::string_view message, int number) {
+// Returns the nested messages or strings that have this number in a protobuf message.
+std::vector<std::string> fields_of(std::string_view message, int number) {
   google::protobuf::UnknownFieldSet fields;
   fields.ParseFromArray(message.data(), static_cast<int>(message.size()));
+  std::vector<std::string> found;
   for (int i = 0; i < fields.field_count(); ++i) {
     const google::protobuf::UnknownField& field = fields.field(i);
     if (field.number() == number &&
         field.type() == google::protobuf::UnknownField::TYPE_LENGTH_DELIMITED) {
-      return std::string{field.length_delimited()};
+      found.emplace_back(field.length_delimited());
     }
   }
-  return std::nullopt;
+  return found;
+}
+
+std::string field_of(std::string_view message, int number) {
+  std::vector<std::string> found = fields_of(message, number);
+  return found.empty() ? "" : std::move(found[0]);
+}
+
+// Returns the ObjectMeta of a built-in object.
+std::string metadata_of(std::string_view value) {
+  constexpr int kObject = 2;    // in runtime.Unknown
+  constexpr int kMetadata = 1;  // in every object
+  return field_of(field_of(value.substr(kProtobufPrefix.size()), kObject), kMetadata);
 }
 
 }  // namespace
@@ -82,6 +97,44 @@ std::vector<std::string> parent_keys_of(std::string_view root, std::string_view 
   return parents;
 }
 
+bool holds_state(std::string_view root, std::string_view key) {
+  return key.starts_with(root) &&
+         std::ranges::any_of(
+             std::array{"persistentvolumeclaims/", "secrets/", "serviceaccounts/"},
+             [&](const char* resource) { return key.substr(root.size()).starts_with(resource); });
+}
+
+bool comes_with_namespace(std::string_view root, std::string_view key) {
+  return key.starts_with(fmt::format("{}serviceaccounts/", root)) && key.ends_with("/default");
+}
+
+std::optional<Ownership> ownership_of(std::string_view value) {
+  if (value.starts_with(kProtobufPrefix)) {
+    constexpr int kUid = 5;
+    constexpr int kOwnerReferences = 13;
+    constexpr int kUidOfOwner = 4;
+    const std::string metadata = metadata_of(value);
+    Ownership ownership{field_of(metadata, kUid), {}};
+    for (const std::string& owner : fields_of(metadata, kOwnerReferences)) {
+      ownership.owner_uids.push_back(field_of(owner, kUidOfOwner));
+    }
+    return ownership;
+  }
+  if (!is_object(value)) {
+    return std::nullopt;
+  }
+  try {
+    const auto metadata = nlohmann::json::parse(value).at("metadata");
+    Ownership ownership{metadata.value("uid", ""), {}};
+    for (const auto& owner : metadata.value("ownerReferences", nlohmann::json::array())) {
+      ownership.owner_uids.push_back(owner.value("uid", ""));
+    }
+    return ownership;
+  } catch (const nlohmann::json::exception&) {
+    return std::nullopt;
+  }
+}
+
 bool is_object(std::string_view value) {
   return value.starts_with(kProtobufPrefix) || value.starts_with(kEncryptedPrefix) ||
          (value.starts_with('{') && contains(value, R"("apiVersion":")"));
@@ -98,11 +151,8 @@ bool is_marked_for_deletion(std::string_view value) {
   if (!value.starts_with(kProtobufPrefix)) {
     return value.starts_with('{') && contains(value, R"("deletionTimestamp":")");
   }
-  constexpr int kObject = 2;             // in runtime.Unknown
-  constexpr int kMetadata = 1;           // in every object
-  constexpr int kDeletionTimestamp = 9;  // in ObjectMeta
-  const std::string object = field_of(value.substr(kProtobufPrefix.size()), kObject).value_or("");
-  return field_of(field_of(object, kMetadata).value_or(""), kDeletionTimestamp).has_value();
+  constexpr int kDeletionTimestamp = 9;
+  return !fields_of(metadata_of(value), kDeletionTimestamp).empty();
 }
 
 // An encrypted value begins with k8s:enc:PROVIDER:VERSION:KEY:

@@ -31,6 +31,19 @@ struct Parent {
 std::optional<Parent> parent_with_key(std::string_view key);
 // Returns the keys of the namespace and of the definition to which an object belongs, if any.
 std::vector<std::string> parent_keys_of(std::string_view root, std::string_view key);
+// Returns whether the key is that of a claim, a Secret or a ServiceAccount. If such an object is
+// missing, a controller may create an empty one in its place.
+[[nodiscard]] bool holds_state(std::string_view root, std::string_view key);
+// Returns whether a controller creates the object as soon as its namespace exists.
+[[nodiscard]] bool comes_with_namespace(std::string_view root, std::string_view key);
+
+// The garbage collector deletes an object if its owners are missing.
+struct Ownership {
+  std::string uid;
+  std::vector<std::string> owner_uids;
+};
+// Returns nullopt if the value is encrypted, or no object.
+std::optional<Ownership> ownership_of(std::string_view value);
 
 [[nodiscard]] bool is_object(std::string_view value);
 // Returns whether the value is encrypted, or is a namespace or a definition.

@@ -15,34 +15,30 @@ namespace {
 
 namespace pb = etcdserverpb;
 
-// Writes keys that do not exist, in the order of the calls. Several small keys share a transaction,
-// but Kubernetes expects each of its objects to have a revision of its own.
+// Writes keys that do not exist, in the order of the calls. They share a transaction until it is
+// full, or until flush().
 class KeyWriter {
  public:
   KeyWriter(Connection& connection, const Replay& state) : connection_(connection), state_(state) {}
 
-  Result<void> add(const std::string& key, std::string value, std::int64_t lease) {
+  Result<void> add(std::string_view key, std::string value, std::int64_t lease) {
     constexpr int kMaxKeys = 50;
-    constexpr std::size_t kMaxSharedBytes = 4096;
-    const bool is_alone =
-        kubernetes::is_object(value) || key.size() + value.size() > kMaxSharedBytes;
-    if (is_alone) {
+    constexpr std::size_t kMaxBytes = std::size_t{256} << 10U;
+    if (request_.success_size() == kMaxKeys ||
+        request_.ByteSizeLong() + key.size() + value.size() > kMaxBytes) {
       QUORATE_RETURN_IF_ERROR(flush());
     }
     pb::TxnRequest& write = *request_.add_success()->mutable_request_txn();
     pb::Compare& is_absent = *write.add_compare();
-    is_absent.set_key(key);
+    is_absent.mutable_key()->assign(key);
     is_absent.set_target(pb::Compare::CREATE);
     is_absent.set_create_revision(0);
     pb::PutRequest& put = *write.add_success()->mutable_request_put();
-    put.set_key(key);
+    put.mutable_key()->assign(key);
     put.set_value(std::move(value));
     put.set_lease(lease);
     if (lease != 0) {
       leases_.insert(lease);
-    }
-    if (is_alone || request_.success_size() == kMaxKeys) {
-      return flush();
     }
     return {};
   }
@@ -102,26 +98,64 @@ class KeyWriter {
   std::int64_t too_large_ = 0;
 };
 
-// Writes the keys in the order of their creation, so that a namespace precedes its objects, and an
-// owner its dependents.
 Result<void> write_keys(const UndoPlan& plan, KeyWriter& writer) {
-  std::vector<const UndoPlan::Keys::value_type*> keys;
   std::uint64_t total = 0;
-  for (const auto& each : plan.keys()) {
-    keys.push_back(&each);
-    total += each.first.size() + each.second.put.value_size;
+  for (const auto& [key, planned] : plan.keys()) {
+    total += key.size() + planned.put.value_size;
   }
-  std::ranges::stable_sort(keys, {},
-                           [](const auto* key) { return key->second.put.create_revision; });
   ctl::ProgressLine progress;
   std::uint64_t done = 0;
-  for (const auto* each : keys) {
-    const auto& [key, planned] = *each;
-    QUORATE_RETURN_IF_ERROR(writer.add(key, plan.value_of(planned), planned.put.lease));
-    done += key.size() + planned.put.value_size;
+  for (const std::vector<std::string_view>& group : plan.groups()) {
+    bool has_object = false;
+    for (const std::string_view key : group) {
+      const UndoPlan::Key& planned = plan.keys().find(key)->second;
+      std::string value = plan.value_of(planned);
+      has_object = has_object || kubernetes::is_object(value);
+      QUORATE_RETURN_IF_ERROR(writer.add(key, std::move(value), planned.put.lease));
+      done += key.size() + planned.put.value_size;
+    }
+    // A client of Kubernetes that resumes a watch can miss objects that share their revision.
+    if (has_object) {
+      QUORATE_RETURN_IF_ERROR(writer.flush());
+    }
     progress("writing", done, total);
   }
   return writer.flush();
+}
+
+// Ends the command if Kubernetes has deleted or replaced a claim, a Secret or a ServiceAccount.
+void check_state_is_kept(ctl::Context& context, Connection& connection, const UndoPlan& plan) {
+  // The controller of namespaces waits five seconds before it deletes anything.
+  constexpr auto kReactionTime = std::chrono::seconds{7};
+  std::vector<std::string> keys;
+  for (const auto& [key, planned] : plan.keys()) {
+    if (plan.holds_state(key) && !planned.is_marked) {
+      keys.push_back(key);
+    }
+  }
+  if (keys.empty()) {
+    return;
+  }
+  context.output().write("Checking that Kubernetes keeps the claims and Secrets...\n");
+  client::CallEventQueue{}.next(kReactionTime);
+  const auto pairs = read_keys(connection, keys);
+  std::string lost;
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    const auto& pair = pairs[i];
+    const auto& planned = plan.keys().at(keys[i]).ownership;
+    const auto found = pair ? kubernetes::ownership_of(pair->value()) : std::nullopt;
+    if (!pair || kubernetes::is_marked_for_deletion(pair->value()) ||
+        (planned && found && planned->uid != found->uid)) {
+      lost += "\n  " + printable(keys[i]);
+    }
+  }
+  if (!lost.empty()) {
+    throw ctl::CommandError{
+        ctl::kExitError,
+        "Kubernetes has deleted or replaced these objects again; bring back their owners with "
+        "them, and use a state from before their namespace was marked for deletion:" +
+            lost};
+  }
 }
 
 void require_confirmation(ctl::Context& context) {
@@ -174,6 +208,7 @@ void carry_out(ctl::Context& context, Connection& connection, const Replay& stat
                                      writer.written(), writer.too_large())};
   }
   context.output().write(fmt::format("Keys brought back: {}\n", writer.written()));
+  check_state_is_kept(context, connection, plan);
 }
 
 void undo_from_folder(ctl::Context& context) {

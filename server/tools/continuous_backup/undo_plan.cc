@@ -7,6 +7,7 @@
 
 #include "server/tools/continuous_backup/backup_commands.h"
 #include "server/tools/continuous_backup/deletion_bursts.h"
+#include "server/tools/continuous_backup/write_order.h"
 #include "server/tools/ctl/progress_line.h"
 #include "server/tools/ctl/text_helpers.h"
 
@@ -129,13 +130,18 @@ void UndoPlan::remove_existing(Connection& connection) {
   std::vector<etcdserverpb::RangeRequest> requests;
   for (const auto& [key, planned] : keys_) {
     requests.emplace_back().set_key(key);
-    requests.back().set_count_only(true);
+    requests.back().set_keys_only(true);
   }
   const auto responses =
       value_or_fail(connection.call_all<etcdserverpb::RangeResponse>(kRangePath, requests));
   for (std::size_t i = 0; i < requests.size(); ++i) {
-    if (responses[i].count() > 0) {
-      existing_ += keys_.erase(requests[i].key());
+    if (responses[i].kvs().empty()) {
+      continue;
+    }
+    const auto existing = keys_.extract(requests[i].key());
+    ++existing_;
+    if (responses[i].kvs(0).create_revision() != existing.mapped().put.create_revision) {
+      created_again_.push_back(existing.key());
     }
   }
 }
@@ -173,8 +179,8 @@ std::vector<std::string> UndoPlan::check_parents(Connection& connection) const {
                       parent)};
     }
     const KeyState& put = state_.keys().at(keys[i]);
-    if (pair && kubernetes::encryption_key_of(pair->value()) &&
-        pair->create_revision() == put.create_revision && pair->version() != put.version) {
+    if (pair && kubernetes::encryption_key_of(pair->value()) && pair->version() > 1 &&
+        pair->mod_revision() != put.revision.main) {
       warnings.push_back(fmt::format(
           "the {} has changed, and is encrypted; if `kubectl get` shows that Kubernetes "
           "is still deleting it, wait until it is gone",
@@ -200,11 +206,25 @@ void UndoPlan::load_values(env::Files& files, const Interval& interval) {
     Key& planned = keys_.at(std::string{put.key});
     planned.offset = values_->bytes();
     planned.is_marked = kubernetes::is_marked_for_deletion(put.value);
+    planned.ownership = kubernetes::ownership_of(put.value);
     if (const auto name = kubernetes::encryption_key_of(put.value)) {
       ++encryption_keys_[*name];
     }
     return values_->append(put.value);
   }));
+}
+
+std::vector<std::vector<std::string_view>> UndoPlan::groups() const {
+  std::vector<KeyToWrite> keys;
+  for (const auto& [key, planned] : keys_) {
+    keys.push_back({key, planned.put.create_revision, planned.ownership});
+  }
+  return write_order(std::move(keys), roots_);
+}
+
+bool UndoPlan::holds_state(std::string_view key) const {
+  return std::ranges::any_of(
+      roots_, [&](const std::string& root) { return kubernetes::holds_state(root, key); });
 }
 
 std::string UndoPlan::value_of(const Key& key) const {
@@ -227,6 +247,9 @@ std::string UndoPlan::describe() const {
     ++folders[folder_of(key)];
     changed += planned.has_changed ? 1 : 0;
   }
+  for (const std::string& key : created_again_) {
+    text += fmt::format("  (not {}, which was created again)\n", printable(key));
+  }
   return fmt::format(
       "{}Keys to bring back, as of revision {}: {}\n{}{}{}{}{}", text, state_.reached().revision,
       keys_.size(), largest_folders(folders, kShownFolders),
@@ -244,6 +267,15 @@ std::vector<std::string> UndoPlan::check_values() const {
         "Kubernetes had marked {} of these objects for deletion, such as {}, and will delete them "
         "again with everything in them; to keep them, use an earlier state",
         std::ranges::count_if(keys_, is_marked), printable(first->first)));
+  }
+  for (const std::string& key : created_again_) {
+    if (holds_state(key) && !key.ends_with("/default")) {
+      warnings.push_back(
+          fmt::format("{} was created again; unless an earlier undo did this, it lacks the old "
+                      "content, so delete "
+                      "it with the workload that has created it, and repeat the command",
+                      printable(key)));
+    }
   }
   for (const auto& [name, count] : encryption_keys_) {
     warnings.push_back(fmt::format(

@@ -25,6 +25,7 @@ class UndoPlan {
     KeyState put;
     std::uint64_t offset = 0;  // of the value in the temporary file
     bool is_marked = false;    // Kubernetes has marked the value for deletion
+    std::optional<kubernetes::Ownership> ownership = {};
     // The recording shows these two facts about the time after the moment.
     bool has_changed = false;
     std::optional<std::pair<std::int64_t, Time>> deletion = {};
@@ -46,9 +47,12 @@ class UndoPlan {
 
   // Returns each key, followed by the numbers.
   [[nodiscard]] std::string describe() const;
-  // Returns warnings about marked and encrypted values.
+  // Returns warnings about marked, encrypted and replaced objects.
   [[nodiscard]] std::vector<std::string> check_values() const;
 
+  [[nodiscard]] std::vector<std::vector<std::string_view>> groups() const;  // see write_order()
+  // Returns whether the key is that of an object for which a new one is no substitute.
+  [[nodiscard]] bool holds_state(std::string_view key) const;
   [[nodiscard]] const Keys& keys() const { return keys_; }
   [[nodiscard]] std::string value_of(const Key& key) const;
 
@@ -65,6 +69,7 @@ class UndoPlan {
   std::unique_ptr<TemporaryFile> values_;
   std::map<std::string, std::size_t> encryption_keys_;  // with the number of their values
   std::size_t existing_ = 0;
+  std::vector<std::string> created_again_;  // a part of the existing keys
   std::size_t leased_ = 0;
   std::size_t created_later_ = 0;
 };

@@ -9,7 +9,10 @@ std::optional<CallEvent> CallEventQueue::next(std::optional<Duration> timeout) {
   const auto has_events = [this]() QUORATE_REQUIRES(mutex_) { return !events_.empty(); };
   if (!timeout) {
     changed_.wait(lock, has_events);
-  } else if (!changed_.wait_for(lock, *timeout, has_events)) {
+  } else if (*timeout > Duration{0}) {  // even a wait of zero would give up the processor
+    changed_.wait_for(lock, *timeout, has_events);
+  }
+  if (events_.empty()) {
     return std::nullopt;
   }
   CallEvent first = std::move(events_.front());

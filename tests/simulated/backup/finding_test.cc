@@ -1,8 +1,10 @@
-// Tests how an operator's moments are parsed, and how mass deletions are found.
+// Tests how an operator's moments are parsed, how mass deletions are found, and the order of an
+// undo.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "server/tools/continuous_backup/deletion_bursts.h"
+#include "server/tools/continuous_backup/write_order.h"
 
 namespace quorate::backup {
 namespace {
@@ -119,6 +121,26 @@ TEST_F(KubernetesBursts, ABurstBeginsWithTheMarkingOfItsObjects) {
   put("/registry/secrets/shop/7", 2, marked_);
   for_secrets(true);
   EXPECT_EQ(bursts().at(0).first_revision, 2);
+}
+
+TEST(WriteOrder, ClaimsPrecedeTheirWorkloadsOrShareAStepWithTheirOwners) {
+  using Owned = kubernetes::Ownership;
+  using Group = std::vector<std::string_view>;
+  const auto groups = write_order({{"/r/namespaces/a", 1, Owned{"namespace", {}}},
+                                   {"/r/configmaps/a/adopted", 2, Owned{"map", {"web"}}},
+                                   {"/r/serviceaccounts/a/default", 3},
+                                   {"/r/persistentvolumeclaims/a/owned", 4, Owned{"owned", {"db"}}},
+                                   {"/r/secrets/a/encrypted", 5},
+                                   {"/r/deployments/a/web", 6, Owned{"web", {"map"}}},
+                                   {"/r/statefulsets/a/db", 7, Owned{"db", {}}},
+                                   {"/r/persistentvolumeclaims/a/late", 8, Owned{"late", {}}}},
+                                  {"/r/"});
+  EXPECT_THAT(groups, testing::ElementsAre(
+                          Group{"/r/namespaces/a", "/r/serviceaccounts/a/default"},
+                          Group{"/r/persistentvolumeclaims/a/late"},
+                          Group{"/r/statefulsets/a/db", "/r/persistentvolumeclaims/a/owned"},
+                          Group{"/r/deployments/a/web", "/r/configmaps/a/adopted"},
+                          Group{"/r/secrets/a/encrypted"}));
 }
 
 }  // namespace
