@@ -2,8 +2,9 @@
 
 usage: ./dev bench backup [SECONDS [WRITES_PER_SECOND [OPTION...]]]
 
-The load runs without the recorder, while the recorder takes its first snapshot, and while it only records. The defaults are
-60 seconds for each of these steps, and 5,500 writes per second. The options are those of `./dev bench fleet`.
+The load runs alone, beside `etcdctl snapshot save`, while the recorder takes its first snapshot, while it only records,
+while it is stopped, and while it catches up. The defaults are 60 seconds for each of these steps, and 5,500 writes per second.
+The options are those of `./dev bench fleet`; `--servers=etcd` measures what the recorder costs etcd.
 """
 
 import json
@@ -16,7 +17,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import ROOT, Cluster, until
+from harness import ROOT, Cluster, output_of, until
 from harness.backup import Recorder
 
 
@@ -35,7 +36,8 @@ def cpu_seconds(process):
 
 
 def describe(name, step):
-    return f"{name:<24}{step['rate']:6.0f} writes/s, p99 {step['p99_ms']:.1f} ms, members {step['cpu_us_per_write']:.0f} us/write"
+    return (f"{name:<24}{step['rate']:6.0f} writes/s, p99 {step['p99_ms']:.1f} ms, slowest {step['max_ms']:.0f} ms, "
+            f"members {step['cpu_us_per_write']:.0f} us/write")
 
 
 def observe(name, backup, step):
@@ -47,6 +49,15 @@ def observe(name, backup, step):
     print(f"{describe(name, step.result())}\n{'':<24}recorder: lag of at most {lag:.2f} s, peak of {backup.memory() / 1e6:.0f} MB, "
           f"{(cpu_seconds(backup.process) - cpu) * 1e6 / step.result()['writes']:.0f} us/write, "
           f"{len(backup.files('snapshot-*.zst')) - snapshots} new snapshots", flush=True)
+
+
+def record(backup, pool, steps, *names):
+    """Runs the recorder during the next steps."""
+    backup.launch()
+    until(backup.log, "the recorder has started")
+    for name in names:
+        observe(name, backup, pool.submit(next, steps))
+    backup.stop()
 
 
 def restore(backup, revision):
@@ -74,9 +85,10 @@ def measure_replay(backup, rate):
 
 
 def main(seconds="60", rate="5500", *options):
-    command = [ROOT / "build/quorate-lab", "bench", "fleet", "--json", "--servers=quorate",
+    servers = [] if any(option.startswith("--servers") for option in options) else ["--servers=quorate"]
+    command = [ROOT / "build/quorate-lab", "bench", "fleet", "--json", *servers,
                *(options or ["--nodes=50000", "--pods=100000"]),
-               f"--steps=rate={rate},seconds={seconds},steady,steady,steady,steady"]
+               f"--steps=rate={rate},seconds={seconds}," + ",".join(["steady"] * 7)]
     with tempfile.TemporaryDirectory(dir="/var/tmp") as folder, Cluster(ROOT / "build/quorate", folder) as host:
         backup = Recorder(host.program, host.folder)
         host.members.append(backup)
@@ -85,11 +97,12 @@ def main(seconds="60", rate="5500", *options):
             next(steps)  # the members finish their background work
             print(describe("without the recorder", next(steps)), flush=True)
             backup.connection = connection_flags(fleet)
-            backup.launch()
-            until(backup.log, "the recorder has started")
-            for name in "with its first snapshot", "with the recorder":
-                observe(name, backup, pool.submit(next, steps))
-            backup.stop()
+            endpoint, *files = backup.connection
+            output_of("etcdctl", endpoint.split(",")[0], *files, "snapshot", "save", f"{folder}/saved.db", timeout=None)
+            print(describe("with snapshot save", next(steps)), flush=True)
+            record(backup, pool, steps, "with its first snapshot", "with the recorder")
+            next(steps)  # the recorder misses this step
+            record(backup, pool, steps, "while it catches up")
             fleet.stdout.read()
         assert fleet.returncode == 0, "the load has failed"
         measure_replay(backup, int(rate))
