@@ -30,9 +30,7 @@ struct NodeEvent {
     // This node takes no part in the group, and serves no reads. If it can repair its log, the
     // event kRepaired follows. Otherwise, `text` states the cause and the remedy.
     kFenced,
-    // The lost entries were fetched from other members, or the state machine continues without a
-    // command that was skipped (Group::skip_failed_command).
-    kRepaired,
+    kRepaired,       // the lost entries were fetched from other members
     kPeerUp,         // `node` is reachable
     kPeerDown,       // `node` is not reachable
     kDiskFull,       // the disk is full: proposals are refused

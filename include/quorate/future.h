@@ -31,7 +31,18 @@
 
 namespace quorate {
 
-// A std::function that also accepts move-only functions.
+// Receives the outcome of a request. The node calls this function exactly once, on one of its
+// threads. If the node refuses a request immediately, for example because too many are pending, the
+// call happens on the caller's thread instead, before the function that sends the request returns.
+// A callback must not block. It must not lock a mutex that the program holds while it sends a
+// request.
+//
+// A callback may send another request. If the node refuses that request immediately, its callback
+// runs after the first one has returned, so that retries do not exhaust the stack. Do not retry
+// after Refusal::kShutDown: a stopped node refuses all requests, and Node::stop() waits until the
+// retries end.
+//
+// Unlike a std::function, a Callback also accepts move-only functions.
 template <class... Arguments>
 class Callback : public std::function<void(Arguments...)> {
  public:

@@ -7,8 +7,8 @@
 //     auto total = group.read([](const Counter& counter) { return counter.total(); }).get();
 //     if (total) use(*total);
 //
-// Each request returns a Future (future.h). Commands and reads also accept a callback, which saves
-// an allocation. The comment on Done in outcome.h has the rules for callbacks.
+// Each request returns a Future (future.h). Commands also accept a callback, which saves an
+// allocation. The comment on Callback in future.h has the rules for callbacks.
 #pragma once
 
 #include <concepts>
@@ -106,9 +106,8 @@ auto run_query(Function& query, const Outcome& outcome, const StateMachine* mach
 
 class QUORATE_API Group {
  public:
-  // Receives the outcome of a read. The state machine is null unless the outcome is done.
-  using Query = Callback<const Outcome&, const StateMachine*>;
-  // Like Query, but returns whether a wait is over.
+  // Receives the outcome of a read, and returns whether a wait is over. The state machine is null
+  // unless the outcome is done.
   using Check = std::function<bool(const Outcome&, const StateMachine*)>;
 
   // There is no move constructor, because each Group must always refer to a node.
@@ -135,10 +134,9 @@ class QUORATE_API Group {
 
   // ---- Reads. Every member serves them.
 
-  // Calls `query` with the state machine, between two commands. `query` must not block.
-  void read(ReadKind kind, Query query, const RequestOptions& options = {}) const;
-  // Calls `query` with the state machine, and returns its result as a Future of a Response. The
-  // parameter of `query` must have the type of the state machine:
+  // Calls `query` with the state machine, between two commands, and returns its result as a Future
+  // of a Response. `query` must not block, and its parameter must have the type of the state
+  // machine:
   //     group.read([](const Counter& counter) { return counter.total(); })
   template <class Request>
     requires std::is_class_v<Request>
@@ -155,7 +153,7 @@ class QUORATE_API Group {
   // call returns at most about a megabyte, and an empty list if there is no such command yet. If
   // `first` is 0, starts at the oldest entry in the log. Returns ErrorCode::kNotFound if a snapshot
   // has replaced the entry at `first`. The result includes commands that the state machine has
-  // rejected, but not those that skip_failed_command() has skipped.
+  // rejected.
   Future<Result<std::vector<LoggedCommand>>> read_log(Index first) const;
 
   // ---- Members. Only the leader accepts changes, one at a time.
@@ -182,20 +180,6 @@ class QUORATE_API Group {
   // done when the target leads. If this takes too long, the fate is Fate::kUnknown, because the
   // target may still win its election.
   Future<Outcome> transfer(NodeId target, const RequestOptions& options = {}) const;
-  // Switches the read-only mode of the whole group on or off. Only the leader accepts this request.
-  // A read-only group serves reads, but refuses all commands as Refusal::kInvalid, and its timers
-  // do not fire. The mode survives restarts and leader changes, because it is stored in a
-  // configuration entry. Outcome::position is the position of this entry. So a member of a
-  // read-only group has applied all commands as soon as it has reached this position.
-  // This feature is experimental: a minor release may change or remove it.
-  Future<Outcome> set_read_only(bool read_only, const RequestOptions& options = {}) const;
-  // Stops passing commands and received snapshots to the state machine of this node, until resume()
-  // or a restart. Outcome::position is the last applied entry. The node still votes and replicates
-  // the log. Commands that are proposed at this node get their results only after resume(). Reads
-  // at this node wait, too, if they need newer entries.
-  // This feature is experimental: a minor release may change or remove it.
-  Future<Outcome> pause() const;
-  Future<Outcome> resume() const;
   // Takes a snapshot of what this node has applied. Outcome::position is the last entry that the
   // snapshot covers.
   Future<Outcome> snapshot() const;
@@ -204,12 +188,6 @@ class QUORATE_API Group {
   // durable. A new group can start from it (NodeOptions::initial_snapshot). While another snapshot
   // is being written, the request is refused as Refusal::kBusy.
   Future<Outcome> backup(const std::string& folder) const;
-  // UNSAFE. Skips the command at this index, at which the state machines have failed. No member
-  // executes it any more, not even one that joins later or runs a corrected program. Commands that
-  // depend on it may then have other results. Only the leader accepts this request, and only while
-  // its own state machine has failed at this command (docs/library/operate.md). If the command of a
-  // timer has failed just before this entry, skips only this timer, and keeps the entry.
-  Future<Outcome> skip_failed_command(Index index) const;
   // Returns the state of the group on this node.
   Future<Result<GroupStatus>> status() const;
   // Replaces the options of this group on this node, until the node stops. Call it on each member.
@@ -228,6 +206,8 @@ class QUORATE_API Group {
   // If `is_timed` is set, the leader writes its time into the command.
   void submit(std::string_view command, bool is_timed, const RequestOptions& options,
               Callback<Outcome>&& done) const;
+  void submit_read(ReadKind kind, Callback<const Outcome&, const StateMachine*> query,
+                   const RequestOptions& options) const;
 
   std::shared_ptr<NodeImplementation> node_;
   GroupId id_;
@@ -243,7 +223,7 @@ auto Group::read(Request query, ReadKind kind, const RequestOptions& options) co
   using Machine = typename detail::QueryTraits<Request>::MachineType;
   using Value = decltype(detail::run_query<Machine>(query, {}, nullptr));
   return Future<Value>::of([&](Callback<Value> done) {
-    read(
+    submit_read(
         kind,
         [done = std::move(done), query = std::move(query)](const Outcome& outcome,
                                                            const StateMachine* machine) mutable {

@@ -38,13 +38,12 @@ struct GroupStatus {
   Role role = Role::kFollower;
   NodeId leader;  // kNoNode if unknown
   Term term;
-  Index committed;         // entries up to here are committed, and cannot be lost
-  Index applied;           // entries up to here are applied on this node
-  Index last;              // the end of this node's log, committed or not
-  Index snapshot;          // the newest snapshot covers entries up to here
-  bool asleep = false;     // the group is quiescent: it has no work and sends no heartbeats
-  bool removed = false;    // this node was removed from the group
-  bool read_only = false;  // the group refuses commands (Group::set_read_only)
+  Index committed;       // entries up to here are committed, and cannot be lost
+  Index applied;         // entries up to here are applied on this node
+  Index last;            // the end of this node's log, committed or not
+  Index snapshot;        // the newest snapshot covers entries up to here
+  bool asleep = false;   // the group is quiescent: it has no work and sends no heartbeats
+  bool removed = false;  // this node was removed from the group
   // The first entry after which a comparison found that this node and another member have different
   // states. 0 if no difference was found. See NodeOptions::compare_every.
   Index diverged_at;

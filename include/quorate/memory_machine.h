@@ -49,9 +49,6 @@ class QUORATE_API MemoryMachine : public StateMachine {
   // no other threads and no open files, so these functions must not wait for a lock that other
   // threads use (docs/library/state-machines.md).
   [[nodiscard]] virtual bool may_fork() const { return false; }
-  // Returns whether the node may move the heap of the whole process into huge pages, which makes
-  // forks about four times as fast. It has no effect without may_fork().
-  [[nodiscard]] virtual bool may_use_huge_pages() const { return false; }
 
   // ---- Implemented by this class
 

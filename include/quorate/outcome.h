@@ -8,7 +8,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <iosfwd>
 #include <optional>
 #include <string>
@@ -72,18 +71,6 @@ template <class Char, class Traits>
 auto& operator<<(std::basic_ostream<Char, Traits>& out, const Outcome& outcome) {
   return out << describe(outcome);
 }
-
-// Receives the outcome of a request. The node calls this function exactly once, on one of its
-// threads. If the node refuses a request immediately, for example because too many are pending, the
-// call happens on the caller's thread instead, before the function that sends the request returns.
-// A callback must not block. It must not lock a mutex that the program holds while it sends a
-// request.
-//
-// A callback may send another request. If the node refuses that request immediately, its callback
-// runs after the first one has returned, so that retries do not exhaust the stack. Do not retry
-// after Refusal::kShutDown: a stopped node refuses all requests, and Node::stop() waits until the
-// retries end.
-using Done = std::function<void(Outcome)>;
 
 // How recent the state is that a read sees (docs/library/reads.md).
 enum class ReadKind : std::uint8_t {

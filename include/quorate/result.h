@@ -32,9 +32,9 @@ struct Error {
 // Internal: throws std::logic_error with this message.
 [[noreturn, gnu::cold]] QUORATE_API void fail_result(const std::string& message);
 
-// A value or an Error, with the interface of std::expected<T, Error>. T may be void. Unlike there,
-// an Error converts to a Result directly, and every access is checked: value(), * and -> throw
-// std::logic_error if there is an error, and error() throws it if there is a value.
+// A value or an Error, with most of the interface of std::expected<T, Error>. T may be void. Unlike
+// there, an Error converts to a Result directly, and every access is checked: value(), * and ->
+// throw std::logic_error if there is an error, and error() throws it if there is a value.
 template <class T>
 class [[nodiscard]] Result {
   using Value = std::conditional_t<std::is_void_v<T>, std::monostate, T>;
@@ -47,6 +47,9 @@ class [[nodiscard]] Result {
     requires std::is_void_v<T>
       : state_(Value{}) {}
   Result(Value value) : state_(std::move(value)) {}  // NOLINT(google-explicit-constructor)
+  Result(const char* text)                           // NOLINT(google-explicit-constructor)
+    requires std::is_same_v<T, std::string>
+      : state_(Value{text}) {}
   Result(Error error) : state_(std::move(error)) {}  // NOLINT(google-explicit-constructor)
 
   [[nodiscard]] bool has_value() const { return state_.index() == 0; }
@@ -93,17 +96,6 @@ class [[nodiscard]] Result {
   // Returns a Result with `convert(value)`, or this error.
   auto transform(auto&& convert) const& { return and_then(returning_result(convert)); }
   auto transform(auto&& convert) && { return std::move(*this).and_then(returning_result(convert)); }
-  // Returns this value, or the Result of `recover(error)`.
-  Result or_else(auto&& recover) const& { return Result{*this}.or_else(recover); }
-  Result or_else(auto&& recover) && {
-    if (has_value()) {
-      return std::move(*this);
-    }
-    return recover(error());
-  }
-  // Returns this value, or the Error that `convert(error)` returns.
-  Result transform_error(auto&& convert) const& { return or_else(convert); }
-  Result transform_error(auto&& convert) && { return std::move(*this).or_else(convert); }
 
  private:
   void expect_value() const {

@@ -4,8 +4,8 @@
 // it sends the same bytes again, to the current leader, and receives the result of the first
 // execution.
 //
-//     // The state machine, on every node.
-//     auto machine = quorate::with_sessions(std::make_unique<Counter>());
+//     // The state machine, which contains a quorate::Sessions.
+//     return sessions_.execute(command, [this](std::string_view payload) { return add(payload); });
 //
 //     // A client. Its function `result_of` proposes the bytes until there is a result.
 //     auto opened = result_of(quorate::Session::open_command(100'000));
@@ -27,22 +27,18 @@
 #include <string_view>
 
 #include "quorate/export.h"
-#include "quorate/memory_machine.h"
 #include "quorate/result.h"
+#include "quorate/state_machine.h"
 
 namespace quorate {
 namespace detail {
 class TypedMachineBase;
 }  // namespace detail
 
-// Adds sessions to a state machine. Its snapshots then contain the table of executed commands. All
-// members of a group must use sessions from the first command on, because commands without a
-// session are refused. Queries receive `machine` itself. Returns null if `machine` is null.
-QUORATE_API std::unique_ptr<MemoryMachine> with_sessions(std::unique_ptr<MemoryMachine> machine);
-
-// The table of executed commands, for a state machine that keeps its state on disk. The state
-// machine passes each command of a batch to execute(). It stores the bytes of save() in the same
-// atomic write as the effects of the batch and the position, and in its snapshots.
+// The table of executed commands, which is part of the replicated state. The state machine passes
+// each command to execute(), from the first command of the group on. It includes the bytes of
+// save() in its snapshots and its hash. On disk, it stores them in the same atomic write as the
+// effects of the batch and the position.
 class QUORATE_API Sessions {
  public:
   // Executes the payload of a command, and returns its result. May throw Rejected. The group

@@ -93,8 +93,7 @@ class QUORATE_API StateMachine {
   // restart, open() returns it.
   //
   // If this function fails at a command, `results` must contain the results of all commands before
-  // it, so that the node can report the position of the command. An operator can then skip it
-  // (Group::skip_failed_command).
+  // it, so that the node can report the position of the command.
   virtual Result<void> apply(std::span<const Command> batch, std::string_view position,
                              std::vector<Result<std::string>>& results) = 0;
   // Does the same as apply(), but may stop after any command, and returns how many it has executed.
@@ -144,9 +143,6 @@ class QUORATE_API StateMachine {
   // Returns the version of this state machine, which the node reports to the other members. A
   // command can require a version (RequestOptions::min_version, docs/library/upgrades.md).
   [[nodiscard]] virtual std::uint32_t version() const noexcept { return 0; }
-
-  // Returns the state machine that queries receive. A wrapper returns the state machine inside it.
-  [[nodiscard]] virtual const StateMachine& query_target() const { return *this; }
 };
 
 }  // namespace quorate

@@ -20,7 +20,7 @@
 // - If apply() is const, its command is a query. It runs as a read, and is not written to the log.
 // - If the state machine has a function fields(), only the members that it lists are replicated.
 //   The others are local data, which `void after_load()` can rebuild after a snapshot was loaded.
-// - A large state machine can define may_fork() and may_use_huge_pages() (memory_machine.h).
+// - A large state machine can define may_fork() (memory_machine.h).
 //
 // docs/library/typed.md lists the types of fields. docs/library/upgrades.md explains how to add
 // fields and commands.

@@ -83,7 +83,6 @@ struct Map {
     return values.size();
   }
   static bool may_fork() { return true; }
-  static bool may_use_huge_pages() { return true; }
 };
 
 class LargeState {

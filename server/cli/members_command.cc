@@ -18,7 +18,6 @@ struct MembersArguments {
   Member member;
   std::uint64_t group = kFirstGroup.value();
   std::uint64_t id = 0;
-  std::uint64_t index = 0;
   std::uint32_t timeout = 10;  // seconds
 };
 
@@ -43,8 +42,7 @@ int run_members_action(MembersAction action, MembersArguments arguments) {
   arguments.to.group = GroupId{arguments.group};
   arguments.to.deadline = std::chrono::seconds{arguments.timeout};
   arguments.member.id = NodeId{arguments.id};
-  const Outcome outcome =
-      send_members_request(arguments.to, {action, arguments.member, Index{arguments.index}});
+  const Outcome outcome = send_members_request(arguments.to, {action, arguments.member});
   if (!outcome.done()) {
     return print_error("quorate members", invalid(describe(outcome)));
   }
@@ -56,9 +54,7 @@ int run_members_action(MembersAction action, MembersArguments arguments) {
 }
 
 void add_members_options(CLI::App& command, MembersAction action, MembersArguments& arguments) {
-  if (action == MembersAction::kSkip) {
-    command.add_option("INDEX", arguments.index, "The index that the error names")->required();
-  } else if (action != MembersAction::kList) {
+  if (action != MembersAction::kList) {
     command.add_option("ID", arguments.id, "The id of the member")->required();
   }
   if (action == MembersAction::kAdd || action == MembersAction::kAddLearner) {
@@ -104,8 +100,6 @@ void add_members_command(CLI::App& app, int& exit_code) {
   add("promote", "Make a learner a voter", MembersAction::kPromote);
   add("remove", "Remove a member", MembersAction::kRemove);
   add("transfer", "Transfer the leadership to a voter", MembersAction::kTransfer);
-  add("unsafe-skip", "Make all members skip a command at which their state machines fail",
-      MembersAction::kSkip);
 }
 
 }  // namespace quorate::cli

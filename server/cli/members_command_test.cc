@@ -54,16 +54,5 @@ TEST_F(MembersCommandTest, ANewNodeReplacesTheOnlyMember) {
   EXPECT_THAT(members("remove", "2"), HasSubstr("n2 is the last voter"));
 }
 
-TEST_F(MembersCommandTest, AnOperatorSkipsACommandThatThrows) {
-  members_ = {new_member(1)};
-  open_managed(members_[0], Start::kNewCluster);
-  add(1);
-  const Outcome failed = node(1).group().propose("throw").get();
-  EXPECT_THAT(failed.detail, HasSubstr("quorate members unsafe-skip"));
-  const std::string index = std::to_string(failed.position.index.value());
-  EXPECT_EQ(members("unsafe-skip", index.c_str()), "done\n");
-  EXPECT_EQ(add(2).result, "3");
-}
-
 }  // namespace
 }  // namespace quorate::cli

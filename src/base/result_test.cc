@@ -51,22 +51,17 @@ TEST(Result, AChainOfStepsPassesOnAValueThatCannotBeCopied) {
   const auto result =
       Result<void>{}
           .transform([] { return std::make_unique<int>(4); })
-          .and_then([](std::unique_ptr<int> number) { return Result<int>{*number + 1}; })
-          .transform_error([](const Error&) { return invalid("not called"); });
+          .and_then([](std::unique_ptr<int> number) { return Result<int>{*number + 1}; });
   EXPECT_EQ(*result, 5);
   EXPECT_TRUE(result.transform([](int) {}).has_value());
   EXPECT_EQ(result.error_or(invalid("none")).message, "none");
 }
 
 TEST(Result, AChainOfStepsEndsAtItsFirstError) {
-  const auto result =
-      Result<int>{corrupt("torn")}
-          .transform([](int number) { return number + 1; })
-          .transform_error([](const Error& error) { return invalid("log: " + error.message); });
-  EXPECT_EQ(result.error().message, "log: torn");
+  const auto result = Result<int>{corrupt("torn")}.transform([](int number) { return number + 1; });
+  EXPECT_EQ(result.error().message, "torn");
   EXPECT_THROW(*result, std::logic_error);
   EXPECT_EQ(result.value_or(7), 7);
-  EXPECT_EQ(*result.or_else([](const Error&) { return Result<int>{8}; }), 8);
 }
 
 }  // namespace

@@ -101,22 +101,14 @@ AbiOutcome open_node(const quorate_node_config& config, quorate_node& handle) {
   return {};
 }
 
-// Passes the query to the state machine. All state machines of a node that was opened by the C ABI
-// are of the type ForeignMachine.
-Outcome query_machine(Outcome outcome, const StateMachine* machine, quorate_query query,
-                      void* context) {
-  const auto* foreign = dynamic_cast<const ForeignMachine*>(machine);
-  if (!outcome.done() || foreign == nullptr) {
-    return outcome;
+// Returns the outcome of a read together with the answer of its query.
+Outcome with_answer(Outcome outcome, Result<std::string> answer) {
+  if (answer) {
+    outcome.result = std::move(*answer);
+  } else {
+    outcome.fate = Fate::kFailed;
+    outcome.detail = answer.error().message;
   }
-  auto answer = foreign->run_query(query, context);
-  if (!answer) {
-    Outcome failed = outcome;
-    failed.fate = Fate::kFailed;
-    failed.detail = answer.error().message;
-    return failed;
-  }
-  outcome.result = std::move(*answer);
   return outcome;
 }
 
@@ -289,14 +281,12 @@ quorate_status quorate_node_read(quorate_node node, uint64_t group, uint32_t kin
       return missing("query");
     }
     return return_outcome(outcome, [&] {
-      auto promise = std::make_shared<std::promise<Outcome>>();
-      auto future = promise->get_future();
-      open.group(GroupId{group})
-          .read(*how, [promise = std::move(promise), query, context](
-                          const Outcome& settled, const quorate::StateMachine* machine) {
-            promise->set_value(query_machine(settled, machine, query, context));
-          });
-      return future.get();
+      const auto run = [query, context](const ForeignMachine& machine) {
+        return machine.run_query(query, context);
+      };
+      auto response = open.group(GroupId{group}).read(run, *how).get();
+      return response ? with_answer(response.outcome, std::move(*response.value))
+                      : response.outcome;
     });
   });
 }
@@ -320,7 +310,9 @@ quorate_status quorate_node_wait_for_change(quorate_node node, uint64_t group, q
       auto future = promise->get_future();
       auto check = [promise = std::move(promise), query, context, old](
                        const Outcome& read, const quorate::StateMachine* machine) {
-        Outcome answer = query_machine(read, machine, query, context);
+        const auto* foreign = dynamic_cast<const ForeignMachine*>(machine);
+        Outcome answer =
+            foreign != nullptr ? with_answer(read, foreign->run_query(query, context)) : read;
         if (answer.done() && answer.result == old) {
           return false;
         }
@@ -375,14 +367,6 @@ quorate_status quorate_node_backup(quorate_node node, uint64_t group, const char
       return missing("folder");
     }
     return outcome_of_request(open.group(GroupId{group}).backup(folder).get());
-  });
-}
-
-quorate_status quorate_node_skip_failed_command(quorate_node node, uint64_t group, uint64_t index,
-                                                quorate_error* error) {
-  return waiting_on_node(node, "quorate_node_skip_failed_command", error, [&](Node& open) {
-    return outcome_of_request(
-        open.group(GroupId{group}).skip_failed_command(quorate::Index{index}).get());
   });
 }
 

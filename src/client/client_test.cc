@@ -376,7 +376,7 @@ class ManyGroupsClientTest : public TypedApiTest {
  protected:
   static constexpr GroupId kSeatGroup{1000};
 
-  ManyGroupsClientTest() {
+  explicit ManyGroupsClientTest(std::size_t apply_threads = 1) {
     for (std::size_t i = 0; i < 3; ++i) {
       members_.push_back(new_member(i + 1));
       client_ports_.push_back(new_member(0).address);
@@ -385,7 +385,9 @@ class ManyGroupsClientTest : public TypedApiTest {
       return group == kSeatGroup ? typed_machine<Seat>() : typed_machine<Account>();
     };
     for (std::size_t i = 0; i < 3; ++i) {
-      nodes_.emplace(members_[i].id, Node::open(account_options(i), machines).value());
+      NodeOptions options = account_options(i);
+      options.apply_threads = apply_threads;
+      nodes_.emplace(members_[i].id, Node::open(options, machines).value());
     }
   }
 
@@ -444,20 +446,27 @@ TEST_F(ManyGroupsClientTest, HundredsOfGroupsShareOneThreadAndOneConnectionToEac
   EXPECT_LT(threads() - threads_before, kGroups / 10) << "the nodes may start a few helpers";
 }
 
-TEST_F(ManyGroupsClientTest, GroupsThatCannotAnswerDoNotBlockTheOthers) {
+class BlockedGroupsClientTest : public ManyGroupsClientTest {
+ protected:
+  // The groups from 2 up to this one can have more requests than their connection takes.
+  static constexpr std::uint64_t kLastBlocked = 2 + kMaxRequestsOfConnection / kMaxClientRequests;
+
+  BlockedGroupsClientTest() : ManyGroupsClientTest(kLastBlocked) {}
+};
+
+TEST_F(BlockedGroupsClientTest, GroupsThatCannotAnswerDoNotBlockTheOthers) {
   const Client<Account> client{client_ports_, kPatient};
   constexpr GroupId kLeaderless{50};
   ASSERT_TRUE(node(1).create(kLeaderless, members_).get().done());
   auto leaderless = client.group(kLeaderless).call(Deposit{1});
-  // The paused groups together have more requests than their connection takes.
-  constexpr std::uint64_t kLastPaused = 2 + kMaxRequestsOfConnection / kMaxClientRequests;
-  for (GroupId id{2}; id.value() <= kLastPaused; id = GroupId{id.value() + 1}) {
+  std::vector<BlockedMachine> blocked;
+  for (GroupId id{2}; id.value() <= kLastBlocked; id = GroupId{id.value() + 1}) {
     ASSERT_TRUE(create(id, 1).get().done());
     ASSERT_TRUE(client.group(id).call(Deposit{0}).get());
-    ASSERT_TRUE(node(1).group(id).pause().get().done());
+    blocked.emplace_back(node(1).group(id));
   }
   std::vector<Future<Response<std::int64_t>>> stuck;
-  for (std::uint64_t id = 2; id <= kLastPaused; ++id) {
+  for (std::uint64_t id = 2; id <= kLastBlocked; ++id) {
     for (std::uint64_t i = 0; i < kMaxClientRequests; ++i) {
       stuck.push_back(client.group(GroupId{id}).call(Deposit{1}));
     }
@@ -470,9 +479,7 @@ TEST_F(ManyGroupsClientTest, GroupsThatCannotAnswerDoNotBlockTheOthers) {
 
   ASSERT_TRUE(node(2).create(kLeaderless, members_).get().done());
   EXPECT_EQ(leaderless.get().value, 1);
-  for (std::uint64_t id = 2; id <= kLastPaused; ++id) {
-    ASSERT_TRUE(node(1).group(GroupId{id}).resume().get().done());
-  }
+  blocked.clear();
   for (auto& call : stuck) {
     ASSERT_TRUE(call.get());
   }

@@ -251,7 +251,7 @@ void GroupCalls::on_session_opened(const Outcome& outcome, Instant now) {
     }
     return;
   }
-  // The group may be read-only, for example. None of the waiting commands has taken effect.
+  // None of the waiting commands has taken effect.
   for (auto each = calls_.begin(); each != calls_.end();) {
     const auto call = each++;
     if (call->second.kind == ClientRequestKind::kCommand) {

@@ -130,13 +130,6 @@ class DurableSum : public StateMachine {
 TEST_F(ConformanceTest, CorrectStateMachinesPass) {
   EXPECT_THAT(failures_of<Sum>(), IsEmpty());
   EXPECT_THAT(failures_of<DurableSum>(), IsEmpty());
-  EXPECT_THAT(names_of(check_state_machine({[](const std::string& folder) {
-                                              return with_sessions(std::make_unique<Sum>(folder));
-                                            },
-                                            {Session::open_command(10), Session::open_command(20),
-                                             "x", Session::open_command(30), "y"},
-                                            scratch_.string()})),
-              IsEmpty());
 }
 
 // These commands are so long that a MemoryMachine takes its snapshots in a forked child process.

@@ -1,7 +1,6 @@
 #include "machine/forked_call.h"
 
 #include <fcntl.h>
-#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -12,9 +11,7 @@
 #include <csignal>
 #include <cstdint>
 #include <exception>
-#include <fstream>
 #include <span>
-#include <sstream>
 #include <utility>
 
 namespace quorate {
@@ -22,10 +19,6 @@ namespace {
 
 constexpr std::size_t kPieceBytes = std::size_t{1} << 20U;
 constexpr int kPriority = 10;  // so that the child does not delay requests
-constexpr std::size_t kPage = 4096;
-constexpr std::size_t kHugePage = std::size_t{2} << 20U;
-// Larger mappings only reserve addresses, for example for a sanitizer.
-constexpr std::size_t kMaxHeap = std::size_t{64} << 30U;
 
 // Precedes each message from the child. The child sends any number of pieces, and then either kEnd,
 // or kException with the text of the exception.
@@ -111,37 +104,7 @@ int isolate(int socket) {
   end_process();
 }
 
-// Turns the memory at `address` into one huge page if all of it is in use.
-void make_huge_page(std::uintptr_t address) {
-  constexpr int kCollapse = 25;  // MADV_COLLAPSE of Linux 6.1; older kernels refuse it
-  void* const memory = reinterpret_cast<void*>(address);  // NOLINT(performance-no-int-to-ptr)
-  std::array<unsigned char, kHugePage / kPage> is_used{};
-  if (::mincore(memory, kHugePage, is_used.data()) == 0 &&
-      std::ranges::all_of(is_used, [](unsigned char page) { return (page & 1U) != 0; })) {
-    ::madvise(memory, kHugePage, kCollapse);
-  }
-}
-
 }  // namespace
-
-void use_huge_pages() {
-  std::ifstream maps{"/proc/self/maps"};
-  for (std::string line; ::getpagesize() == kPage && std::getline(maps, line);) {
-    std::uintptr_t begin = 0;
-    std::uintptr_t end = 0;
-    char dash = 0;
-    std::string rest;
-    std::istringstream fields{line};
-    std::getline(fields >> std::hex >> begin >> dash >> end, rest);
-    const bool is_heap = rest.starts_with(" rw-p 00000000 00:00 0");  // writable, and no file
-    if (!is_heap || end - begin > kMaxHeap) {
-      continue;
-    }
-    for (begin += -begin % kHugePage; begin + kHugePage <= end; begin += kHugePage) {
-      make_huge_page(begin);
-    }
-  }
-}
 
 Result<std::shared_ptr<ForkedCall>> ForkedCall::begin(const Function& function,
                                                       std::chrono::seconds limit) {

@@ -15,11 +15,6 @@
 
 namespace quorate {
 
-// Moves the heap of this process into huge pages, which makes the next fork faster. A fork copies
-// the page tables, which takes about 40 ms for each gigabyte of normal pages, and 5 to 10 ms for
-// huge pages. Writes split the huge pages while a child exists, so each fork needs another call.
-void use_huge_pages();
-
 class ForkedCall {
  public:
   // A Function runs in the child, and passes its result to `send` in any number of pieces.

@@ -147,16 +147,12 @@ Result<StateMachine::FinishSnapshot> MemoryMachine::snapshot(const std::string& 
     ++history_->failures;
     return child.error();
   }
-  return FinishSnapshot{[folder, child = *child, history = history_,
-                         uses_huge_pages = may_use_huge_pages()]() -> Result<void> {
+  return FinishSnapshot{[folder, child = *child, history = history_]() -> Result<void> {
     const auto size =
         write_in_pieces(folder, [&child](const auto& append) { return child->finish(append); });
     history->failures = size ? 0 : history->failures + 1;
     QUORATE_RETURN_IF_ERROR(size);
     history->size = *size;
-    if (uses_huge_pages) {
-      use_huge_pages();
-    }
     return {};
   }};
 }
@@ -166,12 +162,7 @@ Result<void> MemoryMachine::restore(const std::string& folder, std::string_view 
   auto state = read_state(files, folder);
   QUORATE_RETURN_IF_ERROR(state);
   history_->size = state->size();
-  // std::exchange frees the saved bytes before use_huge_pages() would copy them.
-  auto loaded = load(std::exchange(*state, {}));
-  if (loaded && history_->size > kLargeGrowth && may_fork() && may_use_huge_pages()) {
-    use_huge_pages();
-  }
-  return loaded;
+  return load(*state);
 }
 
 void MemoryMachine::save_in_pieces(const std::function<void(std::string_view)>& write) const {
@@ -206,7 +197,7 @@ StateMachine::FinishHash MemoryMachine::begin_hash() {
   if (!child) {
     throw std::runtime_error{child.error().message};
   }
-  return [child = *child, history = history_, uses_huge_pages = may_use_huge_pages()] {
+  return [child = *child, history = history_] {
     ComputedHash computed;
     const auto received = child->finish([&computed](std::string_view bytes) {
       std::memcpy(&computed, bytes.data(), sizeof computed);
@@ -217,9 +208,6 @@ StateMachine::FinishHash MemoryMachine::begin_hash() {
     }
     history->hash_saves = computed.saved.has_value();
     history->size = computed.saved.value_or(history->size);
-    if (uses_huge_pages) {
-      use_huge_pages();
-    }
     return computed.hash;
   };
 }

@@ -12,8 +12,7 @@
 namespace quorate::session {
 namespace {
 
-constexpr char kVersionWithoutOwners = 4;
-constexpr char kVersionWithOwners = 5;
+constexpr char kTableVersion = 5;
 constexpr std::uint64_t kMaxNumber = std::numeric_limits<std::uint64_t>::max();
 
 std::string answered(const SessionResult& result) { return encode(result); }
@@ -215,17 +214,14 @@ void SessionTable::settle(Owner& owner, SessionState& session, std::uint64_t set
 
 // docs/reference/formats/typed.md describes the format.
 std::string SessionTable::encode() const {
-  const bool has_owners = !owners_.empty() && owners_.rbegin()->first.has_value();
-  std::string out{has_owners ? kVersionWithOwners : kVersionWithoutOwners};
+  std::string out{kTableVersion};
   append_varint(out, sessions_.size());
   for (const auto& [id, session] : sessions_) {
     append_varint(out, id.value());
     append_varint(out, session.lifetime);
     append_varint(out, session.last_used);
     append_varint(out, session.settled);
-    if (has_owners) {
-      append_optional_text(out, session.owner);
-    }
+    append_optional_text(out, session.owner);
     append_varint(out, session.results.size());
     for (const auto& [sequence, taken] : session.results) {
       append_varint(out, sequence);
@@ -239,11 +235,8 @@ std::string SessionTable::encode() const {
   return out;
 }
 
-SessionTable::SessionState SessionTable::take_session(wire::Decoder& in, bool has_owners) {
-  SessionState session{in.number(), in.number(), in.number(), {}, {}};
-  if (has_owners) {
-    session.owner = take_optional_text(in);
-  }
+SessionTable::SessionState SessionTable::take_session(wire::Decoder& in) {
+  SessionState session{in.number(), in.number(), in.number(), {}, take_optional_text(in)};
   std::uint64_t before = session.settled;
   for (std::uint64_t left = in.number(); left > 0 && !in.failed(); --left) {
     const std::uint64_t sequence = in.number();
@@ -261,8 +254,7 @@ SessionTable::SessionState SessionTable::take_session(wire::Decoder& in, bool ha
 
 Result<SessionTable> SessionTable::decode(std::string_view bytes) {
   wire::Decoder in{bytes, "session table"};
-  const std::uint8_t version = in.byte();
-  if (version != kVersionWithoutOwners && version != kVersionWithOwners) {
+  if (in.byte() != kTableVersion) {
     return corrupt("session table: this version of Quorate cannot read its format");
   }
   const std::uint64_t total = in.number();
@@ -270,7 +262,7 @@ Result<SessionTable> SessionTable::decode(std::string_view bytes) {
   SessionId before;
   for (std::uint64_t i = 0; i < total; ++i) {
     const SessionId id{in.number()};
-    SessionState session = take_session(in, version == kVersionWithOwners);
+    SessionState session = take_session(in);
     if (in.failed() || id <= std::exchange(before, id) || !table.add(id, std::move(session))) {
       return corrupt("session table: session " + std::to_string(i + 1) + " of " +
                      std::to_string(total) + " cannot be read");

@@ -31,8 +31,7 @@
 namespace quorate::session {
 
 // The identity of a client of the client port: the common name in its certificate, or an empty name
-// without TLS. It is nullopt in state machines with their own format, and in the entries that were
-// written before sessions had owners.
+// without TLS. It is nullopt in state machines with their own format.
 using Identity = std::optional<std::string_view>;
 
 class SessionTable {
@@ -45,8 +44,8 @@ class SessionTable {
   // remembers refused commands, to refuse their late copies as well. If there are too many, the
   // session ends, and all copies are refused for this reason.
   static constexpr std::size_t kMaxRemembered = 2 * kMaxUnsettled;
-  // The following limits do not apply to sessions without an identity, so that old logs are
-  // replayed as they were executed.
+  // The following limits apply only to sessions with an identity, because they protect the
+  // clients of the client port from each other.
   //
   // The maximum number of unconfirmed commands in all sessions of an identity. Above it, the
   // sessions that would expire next end.
@@ -118,7 +117,7 @@ class SessionTable {
                     const RememberedCommand& command);
   static void settle(Owner& owner, SessionState& session, std::uint64_t settled);
   [[nodiscard]] static std::uint64_t end_of(const SessionState& session);
-  static SessionState take_session(wire::Decoder& in, bool has_owners);
+  static SessionState take_session(wire::Decoder& in);
 
   SessionMap sessions_;
   Ends ends_;

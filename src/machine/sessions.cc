@@ -1,4 +1,4 @@
-// The class Sessions, and the state machine that with_sessions() returns.
+// The class Sessions (quorate/session.h).
 #include <algorithm>
 #include <utility>
 #include <variant>
@@ -6,7 +6,6 @@
 #include "base/varint.h"
 #include "machine/session_table.h"
 #include "quorate/session.h"
-#include "wire/checksum.h"
 
 namespace quorate {
 
@@ -70,61 +69,6 @@ Result<void> Sessions::load(std::string_view saved) {
   }
   *state_ = {std::move(*table), *taken};
   return {};
-}
-
-namespace {
-
-class SessionMachine final : public MemoryMachine {
- public:
-  explicit SessionMachine(std::unique_ptr<MemoryMachine> machine) : machine_(std::move(machine)) {}
-
-  std::string execute(std::string_view command) override {
-    return sessions_.execute(
-        command, [this](std::string_view payload) { return machine_->execute(payload); });
-  }
-
-  [[nodiscard]] const StateMachine& query_target() const override {
-    return machine_->query_target();
-  }
-
-  [[nodiscard]] std::uint32_t version() const noexcept override { return machine_->version(); }
-  [[nodiscard]] bool may_fork() const override { return machine_->may_fork(); }
-  [[nodiscard]] bool may_use_huge_pages() const override { return machine_->may_use_huge_pages(); }
-
-  // Returns 0 if the inner state machine has no hash. Members do not compare states with the hash
-  // 0.
-  std::uint64_t hash() override {
-    const std::uint64_t inner = machine_->hash();
-    return inner == 0 ? 0 : inner ^ wire::checksum_of(sessions_.save());
-  }
-
-  // Returns the size of the saved sessions, the sessions, and the state of the inner state machine.
-  [[nodiscard]] std::string save() const override {
-    const std::string sessions = sessions_.save();
-    std::string out;
-    append_varint(out, sessions.size());
-    return out + sessions + machine_->save();
-  }
-
-  Result<void> load(std::string_view saved) override {
-    const auto size = take_varint(saved);
-    if (!size || *size > saved.size()) {
-      return Error{ErrorCode::kCorrupt,
-                   "sessions: cut short, or saved by a state machine without sessions"};
-    }
-    QUORATE_RETURN_IF_ERROR(sessions_.load(saved.substr(0, *size)));
-    return machine_->load(saved.substr(*size));
-  }
-
- private:
-  std::unique_ptr<MemoryMachine> machine_;
-  Sessions sessions_;
-};
-
-}  // namespace
-
-std::unique_ptr<MemoryMachine> with_sessions(std::unique_ptr<MemoryMachine> machine) {
-  return machine != nullptr ? std::make_unique<SessionMachine>(std::move(machine)) : nullptr;
 }
 
 }  // namespace quorate

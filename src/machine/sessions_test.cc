@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/random.h"
+#include "quorate/memory_machine.h"
 #include "quorate/session.h"
 
 namespace quorate {
@@ -16,26 +17,33 @@ namespace {
 
 using ::testing::HasSubstr;
 
-// Appends each command to a text, and returns the length of the text.
+// Appends each command to a text, and returns the length of the text. Rejects the command `full`.
 class RecordingMachine : public MemoryMachine {
  public:
   std::string execute(std::string_view command) override {
-    text_ += command;
-    text_ += '\n';
-    return std::to_string(text_.size());
+    return sessions_.execute(command, [this](std::string_view payload) {
+      if (payload == "full") {
+        throw Rejected("page " + std::to_string(++page_) + " is full");
+      }
+      text += std::string{payload} + '\n';
+      return std::to_string(text.size());
+    });
   }
-  [[nodiscard]] std::string save() const override { return text_; }
+  [[nodiscard]] std::string save() const override { return text + '\0' + sessions_.save(); }
   Result<void> load(std::string_view saved) override {
-    text_ = saved;
-    return {};
+    text = saved.substr(0, saved.find('\0'));
+    return sessions_.load(saved.substr(std::min(text.size() + 1, saved.size())));
   }
+
+  std::string text;
 
  private:
-  std::string text_;
+  Sessions sessions_;
+  int page_ = 0;
 };
 
-std::unique_ptr<MemoryMachine> recording_machine() {
-  return with_sessions(std::make_unique<RecordingMachine>());
+std::unique_ptr<RecordingMachine> recording_machine() {
+  return std::make_unique<RecordingMachine>();
 }
 
 Session open_in(MemoryMachine& machine, std::uint64_t lifetime) {
@@ -54,36 +62,14 @@ TEST(Sessions, ARepeatedCommandReturnsTheFirstResult) {
 }
 
 TEST(Sessions, ARepeatedCommandIsRejectedForTheSameReason) {
-  struct Full : RecordingMachine {
-    std::string execute(std::string_view /*command*/) override {
-      throw Rejected("page " + std::to_string(++page) + " is full");
-    }
-    int page = 0;
-  };
-  const auto machine = with_sessions(std::make_unique<Full>());
+  const auto machine = recording_machine();
   Session session = open_in(*machine, 100);
-  const auto command = session.command("once");
+  const auto command = session.command("full");
   const std::string first = machine->execute(command.bytes);
   EXPECT_EQ(machine->execute(command.bytes), first);
   const auto result = session.result(command.sequence, first);
   ASSERT_FALSE(result.has_value());
   EXPECT_EQ(result.error().message, "page 1 is full");
-}
-
-// The hash 0 means that a state machine has no hash.
-TEST(Sessions, TheHashCoversTheStateMachineAndTheSessions) {
-  struct Hashed : RecordingMachine {
-    explicit Hashed(std::uint64_t hash) : hash_{hash} {}
-    std::uint64_t hash() override { return hash_; }
-    std::uint64_t hash_;
-  };
-  EXPECT_EQ(with_sessions(std::make_unique<Hashed>(0))->hash(), 0U);
-  const auto machine = with_sessions(std::make_unique<Hashed>(1));
-  const auto other = with_sessions(std::make_unique<Hashed>(2));
-  EXPECT_NE(machine->hash(), other->hash());
-  const std::uint64_t before = machine->hash();
-  open_in(*machine, 100);
-  EXPECT_NE(machine->hash(), before);
 }
 
 TEST(Sessions, SnapshotsContainTheSessions) {
@@ -221,7 +207,6 @@ TEST(Sessions, AnIncompleteSavedSessionIsRefused) {
   EXPECT_FALSE(Session::load(saved + "x").has_value());
 }
 
-// State machines that keep their state on disk use the class Sessions, and not with_sessions().
 TEST(Sessions, ALoadedTableRecognizesExecutedCommands) {
   Sessions sessions;
   int runs = 0;
@@ -244,8 +229,6 @@ TEST(Sessions, ALoadedTableRecognizesExecutedCommands) {
   EXPECT_FALSE(later.load(before.substr(1)).has_value());
   EXPECT_EQ(later.save(), before);
 }
-
-TEST(Sessions, WithoutAStateMachineTheResultIsNull) { EXPECT_EQ(with_sessions(nullptr), nullptr); }
 
 TEST(Sessions, AnIncompleteSnapshotIsRefused) {
   const auto machine = recording_machine();
@@ -287,7 +270,7 @@ TEST(Sessions, EachCommandTakesEffectOnceHoweverOftenItIsSent) {
         machine = std::move(other);
       }
     }
-    const std::string text = dynamic_cast<const RecordingMachine&>(machine->query_target()).save();
+    const std::string& text = machine->text;
     EXPECT_EQ(static_cast<std::size_t>(std::ranges::count(text, '<')), results.size())
         << "seed " << seed;
     EXPECT_GT(repeats, 20U);

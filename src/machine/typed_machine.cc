@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstring>
 #include <map>
-#include <set>
 #include <stdexcept>
 
 #include "base/result.h"
@@ -50,8 +49,6 @@ Result<SharedNode> open_shared(const Result<NodeOptions>& options, Node::Machine
 struct TypedMachineBase::Tables {
   std::map<std::pair<Timestamp, std::uint64_t>, std::string> timers;  // the values are commands
   Sessions sessions;
-  // The numbers of skipped timers. The configuration stores them, so snapshots do not.
-  std::set<std::uint64_t> skipped_timers;
   std::vector<std::string>* recorded_timers = nullptr;
 };
 
@@ -77,17 +74,17 @@ Result<void> TypedMachineBase::apply(std::span<const Command> batch, std::string
 
 std::string TypedMachineBase::execute(std::string_view entry) {
   const auto kind = static_cast<TimedKind>(entry.empty() ? 0 : entry.front());
-  if (entry.size() < kTimedHeadBytes || kind < TimedKind::kTimeOnly ||
-      kind > TimedKind::kFromClient) {
+  const bool is_known =
+      kind == TimedKind::kTimeOnly || kind == TimedKind::kCommand || kind == TimedKind::kFromClient;
+  if (entry.size() < kTimedHeadBytes || !is_known) {
     throw Rejected{"this group accepts only typed commands"};
   }
   Duration leader_time{0};
   std::memcpy(&leader_time, entry.data() + 1, sizeof leader_time);
   advance_time(Timestamp{std::clamp(leader_time, Duration{0}, kMaxTime)});
   entry.remove_prefix(kTimedHeadBytes);
-  if (kind == TimedKind::kInSession || kind == TimedKind::kFromClient) {
-    const auto sender =
-        kind == TimedKind::kFromClient ? std::optional{take_sender(entry)} : std::nullopt;
+  if (kind == TimedKind::kFromClient) {
+    const std::string_view sender = take_sender(entry);
     return tables_->sessions.execute_for(
         sender, entry, now_, [this](std::string_view command) { return run_or_reject(command); });
   }
@@ -142,9 +139,6 @@ void TypedMachineBase::run_expired_timers() {
   auto& timers = tables_->timers;
   while (!timers.empty() && timers.begin()->first.first <= now_) {
     const auto timer = timers.extract(timers.begin());
-    if (tables_->skipped_timers.contains(timer.key().second)) {
-      continue;
-    }
     if (tables_->recorded_timers != nullptr) {
       tables_->recorded_timers->push_back(timer.mapped());
     }
@@ -170,8 +164,6 @@ std::vector<PendingTimer> TypedMachineBase::pending_timers() const {
   }
   return pending;
 }
-
-void TypedMachineBase::skip_timer(std::uint64_t number) { tables_->skipped_timers.insert(number); }
 
 // Older members do not start such a timer, so the states would differ. Failing at once also keeps
 // the timer out of snapshots, so that the operator can still return to the old program.

@@ -73,8 +73,8 @@ TEST_F(TypedMachineTest, ASessionExpiresAfterItsTime) {
   const auto in_session = [this](const std::string& bytes, Duration time) {
     std::string entry = encode_command<Account>(GetTime{}, Timestamp{time});
     entry.resize(detail::kTimedHeadBytes);
-    entry[0] = static_cast<char>(detail::TimedKind::kInSession);
-    return apply_bytes(entry + bytes).value();
+    entry[0] = static_cast<char>(detail::TimedKind::kFromClient);
+    return apply_bytes(entry + "\003ann" + bytes).value();
   };
   auto session = Session::from_result(in_session(Session::open_command(10'000'000), 100s));
   const std::string deposit = encode_command<Account>(Deposit{1}).substr(detail::kTimedHeadBytes);
@@ -118,7 +118,7 @@ TEST_F(TypedMachineTest, TwoVersionsSaveTheSameBytesUntilANewFieldIsUsed) {
 TEST_F(TypedMachineTest, CommandsAndSnapshotsOfFormatOneAreReadable) {
   using namespace std::string_literals;
   ASSERT_TRUE(
-      machine_->load("\x01\x01\0\x01\0\x01\x01\xd0\x0f\x01\x04\0\0\x31\x04\x03\0\x04\0\x31\x0a"s)
+      machine_->load("\x01\x01\0\x01\0\x01\x01\xd0\x0f\x01\x04\0\0\x31\x04\x03\0\x05\0\x31\x0a"s)
           .has_value());
   EXPECT_EQ(apply_bytes("\xa1\x40\x42\x0f\0\0\0\0\0\x01\x00\x31\x0a"s).value(), "\x18");
 }

@@ -146,9 +146,10 @@ TEST_F(ServingPortTest, AQueryCannotBeSentAsACommand) {
 }
 
 TEST_F(ServingPortTest, QueriesAboveTheLimitForWaitsAreAnsweredAfterOneRead) {
-  // No read can end while the group is paused, so all waits are at the port at the same time.
+  // No read can end while the state machine is blocked, so all waits are at the port at the same
+  // time.
   const Group& group = blobs_->group();
-  ASSERT_TRUE(group.pause().get().done());
+  std::optional<BlockedMachine> blocked{group};
   const Index last = group.status().get()->last;
   auto touched = blobs_->propose(Touch{});
   wait_until([&] { return group.status().get()->committed > last; });
@@ -159,7 +160,7 @@ TEST_F(ServingPortTest, QueriesAboveTheLimitForWaitsAreAnsweredAfterOneRead) {
     client.send(request_frame({1, kFirstGroup, ClientRequestKind::kQuery, true, fetch(0), known}));
   }
   ASSERT_EQ(client.call(request_frame()).value().why, Refusal::kInvalid);
-  ASSERT_TRUE(group.resume().get().done());
+  blocked.reset();
   std::size_t waited = 0;  // the answer to a wait that has timed out has no position
   for (std::size_t i = 0; i < kWaits; ++i) {
     const Outcome outcome = client.receive().value();

@@ -97,9 +97,10 @@ TEST_F(ControlTest, AChangeOfTheMembersAcceptsConditions) {
               HasSubstr("does not lead in term"));
   EXPECT_THAT(group.transfer(NodeId{3}, {.term = Term{1000}}).get().detail,
               HasSubstr("does not lead in term"));
-  // While the state machines are paused, an accepted change gets no outcome until its deadline.
+  // While the state machines are blocked, an accepted change gets no outcome until its deadline.
+  std::vector<BlockedMachine> blocked;
   for (std::size_t i = 0; i < 3; ++i) {
-    ASSERT_TRUE(account(i).group().pause().get().done());
+    blocked.emplace_back(account(i).group());
   }
   wait_until([&] {
     const Outcome outcome =
@@ -231,50 +232,6 @@ TEST_F(ControlTest, TheOptionsOfAGroupChangeWhileItRuns) {
     EXPECT_TRUE(account(i).group().set_options({.quiesce_after = 10ms}).get().done());
   }
   wait_until([&] { return status(0).asleep; });
-}
-
-TEST_F(ControlTest, APausedStateMachineKeepsItsStateWhileTheGroupCommits) {
-  begin_accounts();
-  deposit(0, 1);
-  const Index stopped_at = account(0).group().pause().get().position.index;
-  account(1).propose(Deposit{2}, [](const auto&) {});
-  wait_until([&] { return status(0).committed > stopped_at; });
-  const auto old = account(0).read(&Account::balance, ReadKind::kLocal).get();
-  EXPECT_EQ(*old, 1);
-  EXPECT_EQ(old.outcome.position.index, stopped_at);
-  ASSERT_TRUE(account(0).group().resume().get().done());
-  wait_until([&] { return status(0).applied > stopped_at; });
-}
-
-TEST_F(ControlTest, AReadOnlyGroupRefusesCommandsAlsoAfterChangesAndRestarts) {
-  begin_accounts();
-  deposit(0, 1);
-  wait_until([&] { return account(leader()).group().set_read_only(true).get().done(); });
-  wait_until([&] { return account(leader()).group().change({members_, {}}).get().done(); });
-  accounts_.clear();
-  for (std::size_t i = 0; i < 3; ++i) {
-    open_account(i);
-  }
-  const Client<Account> client{client_ports_, {.deadline = 5min}};
-  EXPECT_EQ(client.call(Deposit{1}).get().outcome.detail, "the group is read-only");
-  EXPECT_EQ(*client.call(GetBalance{}).get(), 1);
-  EXPECT_TRUE(status(leader()).read_only);
-  wait_until([&] { return account(leader()).group().set_read_only(false).get().done(); });
-  EXPECT_EQ(*client.call(Deposit{1}).get(), 2);
-}
-
-TEST_F(ControlTest, ACommandThatArrivesTogetherWithTheReadOnlyModeIsRefused) {
-  begin_cluster(1);
-  add(1);
-  const Group group = node(1).group();
-  std::promise<Outcome> late;
-  // This callback runs on the event loop, so the next turn receives both requests.
-  group.propose("0", [&](const Outcome& /*outcome*/) {
-    std::ignore = group.set_read_only(true);
-    group.propose("1", [&](Outcome outcome) { late.set_value(std::move(outcome)); });
-  });
-  EXPECT_EQ(late.get_future().get().detail, "the group is read-only");
-  nodes_.clear();
 }
 
 TEST_F(ControlTest, TheCommittedCommandsCanBeReadUntilASnapshotReplacesThem) {

@@ -153,8 +153,8 @@ void EventPublisher::on_machine_work(MachineWork what, Duration took) {
     log_note(this, "commands have waited for a snapshot or a comparison of the members",
              {{"took", took},
               {"advice",
-               "if the state is in memory, let may_fork() of the state machine return true, and "
-               "may_use_huge_pages() if that is not enough. Otherwise, do the slow work in the "
+               "if the state is in memory, let may_fork() of the state machine return true. "
+               "Otherwise, do the slow work in the "
                "functions that snapshot() and begin_hash() return"}});
   }
   const MutexLock lock{mutex_};

@@ -87,10 +87,6 @@ Result<Configuration> configuration_of(const MembershipTarget& wanted, const Con
                      (before->is_witness ? "true" : "false"));
     }
   }
-  for (const CommandId& command : known->skipped_commands()) {
-    located->skip_command(command);
-  }
-  located->set_read_only(known->is_read_only());
   located->set_version(known->version());
   located->set_origin(known->origin());
   for (const Member& member : wanted.voters) {
@@ -138,7 +134,8 @@ Future<Outcome> Group::propose(std::string_view command, const RequestOptions& o
   return Future<Outcome>::of([&](auto done) { propose(command, options, std::move(done)); });
 }
 
-void Group::read(ReadKind kind, Query query, const RequestOptions& options) const {
+void Group::submit_read(ReadKind kind, NodeImplementation::Query query,
+                        const RequestOptions& options) const {
   node_->read(id_, kind, node_->route(), options, std::move(query));
 }
 
@@ -209,30 +206,6 @@ Future<Outcome> Group::transfer(NodeId target, const RequestOptions& options) co
     runtime.transfer(id_, target, std::move(answer), options.term);
   };
   return request(*node_, start, options);
-}
-
-Future<Outcome> Group::set_read_only(bool read_only, const RequestOptions& options) const {
-  return change_members(*node_, id_, options, [read_only](const Configuration& now) {
-    return with_revised_members(now, [&](Members& members) { members.set_read_only(read_only); });
-  });
-}
-
-Future<Outcome> Group::pause() const {
-  return request(*node_, [&](Runtime& runtime, Done answer) {
-    runtime.set_paused(id_, true, std::move(answer));
-  });
-}
-
-Future<Outcome> Group::resume() const {
-  return request(*node_, [&](Runtime& runtime, Done answer) {
-    runtime.set_paused(id_, false, std::move(answer));
-  });
-}
-
-Future<Outcome> Group::skip_failed_command(Index index) const {
-  return request(*node_, [&](Runtime& runtime, Done answer) {
-    runtime.skip_failed_command(id_, index, std::move(answer));
-  });
 }
 
 Future<Outcome> Group::snapshot() const {
@@ -307,9 +280,6 @@ std::string describe(const GroupStatus& status) {
   if (status.available_version > 0) {
     text += ", version " + std::to_string(status.version) + " in use, " +
             std::to_string(status.available_version) + " available";
-  }
-  if (status.read_only) {
-    text += ", read-only";
   }
   if (status.health != Health::kHealthy) {
     text += std::string{", "} + describe(status.health) + ": " + status.trouble;

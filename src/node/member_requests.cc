@@ -5,7 +5,6 @@
 
 #include "node/client_protocol.h"
 #include "quorate/client.h"
-#include "runtime/common/request_outcome.h"
 
 namespace quorate {
 
@@ -19,7 +18,6 @@ void layout(auto& io, Is<MembersRequest> auto& v) {
   io("data", v.member.data);
   io("priority", v.member.priority);
   io("witness", v.member.witness);
-  io("skipped", v.skipped);
 }
 
 namespace {
@@ -75,9 +73,6 @@ void carry_out_members_request(const Group& group, const GroupStatus& status,
       return;
     case MembersAction::kAwaitVoter:
       done(check_voter(status, request.member.id));
-      return;
-    case MembersAction::kSkip:
-      group.skip_failed_command(request.skipped).then(done);
       return;
   }
 }

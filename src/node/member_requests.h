@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "quorate/options.h"
-#include "quorate/outcome.h"
+#include "runtime/common/request_outcome.h"
 
 namespace quorate {
 
@@ -22,14 +22,12 @@ enum class MembersAction : std::uint8_t {
   kPromote,
   kRemove,
   kTransfer,
-  kSkip,
   kAwaitVoter,  // is refused, and so repeated by the client, until the member is a voter
 };
 
 struct MembersRequest {
   MembersAction action = MembersAction::kList;
   Member member = {};  // only kAdd and kAddLearner use more than the id
-  Index skipped = {};  // only for kSkip
 };
 
 // The group to which the tool sends its request.

@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "node/bootstrap.h"
 #include "node/runtime_options.h"
-#include "runtime/common/user_callback.h"
 
 namespace quorate {
 namespace {
@@ -21,8 +20,6 @@ Result<std::vector<LoggedCommand>> committed_commands(Runtime& runtime, GroupId 
                                            std::to_string(at.base.value()) + " of " +
                                            describe(group)};
   }
-  const auto members = Members::decode(status.configuration.context);
-  QUORATE_RETURN_IF_ERROR(members);
   std::vector<LoggedCommand> commands;
   const Index last = std::min(at.committed, at.stable);
   for (Index next = std::max(first, at.base.next()); commands.empty() && next <= last;) {
@@ -33,9 +30,7 @@ Result<std::vector<LoggedCommand>> committed_commands(Runtime& runtime, GroupId 
                      " is corrupt; read it at another member");
     }
     for (const Entry& entry : read->entries) {
-      const bool is_skipped =
-          std::ranges::count(members->skipped_commands(), CommandId{entry.position()}) > 0;
-      if (entry.kind == EntryKind::kCommand && !is_skipped) {
+      if (entry.kind == EntryKind::kCommand) {
         commands.push_back({entry.position(), std::string{entry.payload.text()}});
       }
     }
@@ -246,7 +241,7 @@ void NodeImplementation::propose(GroupId group, std::string_view command, Reques
 // This member has then applied all writes that were acknowledged before that earlier read began.
 // The clocks of the members need not be synchronized.
 void NodeImplementation::read(GroupId group, ReadKind kind, RequestRoute route,
-                              const RequestOptions& options, Group::Query query,
+                              const RequestOptions& options, Query query,
                               EventPublisher::RequestKind what) {
   using Once = OnceCallback<const StateMachine*>;
   const auto once = std::make_shared<Once>(std::move(query), *publisher_, what);
@@ -269,14 +264,7 @@ void NodeImplementation::read(GroupId group, ReadKind kind, RequestRoute route,
       const MutexLock lock{groups_mutex_};
       fresh_at_[group] = std::max(fresh_at_[group], began);
     }
-    const auto target = call_user_code("query_target()", [&] {
-      return Result<const StateMachine*>{machine != nullptr ? &machine->query_target() : nullptr};
-    });
-    if (target) {
-      once->answer(outcome, target.value());
-    } else {
-      once->answer(refused(Refusal::kInvalid, target.error().message), nullptr);
-    }
+    once->answer(outcome, machine);
   };
   const bool open = with_runtime([&](Runtime& runtime) {
     interrupter_->watch(once, options);
@@ -533,7 +521,6 @@ GroupStatus NodeImplementation::status_of(GroupId group, const Status* status,
   result.old_voters = status->configuration.old_voters;
   result.learners = status->configuration.learners;
   if (const auto members = Members::decode(status->configuration.context)) {
-    result.read_only = members->is_read_only();
     result.version = members->version();
     result.available_version = available_version;
     for (const Location& member : members->all()) {

@@ -46,6 +46,9 @@ struct SimulationSettings {
 
 class NodeImplementation : public std::enable_shared_from_this<NodeImplementation> {
  public:
+  // Receives the outcome of a read. The state machine is null unless the outcome is done.
+  using Query = Callback<const Outcome&, const StateMachine*>;
+
   // Starts a node, and waits until it runs. The node keeps `env` after close(), because Group
   // objects may still refer to the node.
   static Result<std::shared_ptr<NodeImplementation>> open(
@@ -94,8 +97,7 @@ class NodeImplementation : public std::enable_shared_from_this<NodeImplementatio
   void propose(GroupId group, std::string_view command, RequestRoute route, bool is_timed,
                const RequestOptions& options, Done&& done);
   void read(GroupId group, ReadKind kind, RequestRoute route, const RequestOptions& options,
-            Group::Query query,
-            EventPublisher::RequestKind what = EventPublisher::RequestKind::kRead);
+            Query query, EventPublisher::RequestKind what = EventPublisher::RequestKind::kRead);
   // Implements Group::read_until(). With `options.min_index`, begins at this entry instead of with
   // a linearizable read.
   void read_until(GroupId group, const RequestOptions& options, Group::Check check);

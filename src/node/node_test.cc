@@ -416,20 +416,6 @@ TEST_F(ApiTest, TheProposerOfARejectedCommandReceivesTheReason) {
   EXPECT_EQ(add(2).result, "3");
 }
 
-TEST_F(ApiTest, ACommandAtWhichAStateMachineThrowsCanBeSkipped) {
-  begin_cluster(1);
-  add(1);
-  const Outcome broke = node(1).group().propose("throw").get();
-  EXPECT_FALSE(node(1).group().skip_failed_command(Index{1}).get().done());
-  const Outcome skipped = node(1).group().skip_failed_command(broke.position.index).get();
-  EXPECT_TRUE(skipped.done()) << describe(skipped);
-  EXPECT_EQ(add(2).result, "3");
-  EXPECT_EQ(node(1).group().status().get().value().health, Health::kHealthy);
-  stop(1);
-  start(members_[0], Start::kAgain);
-  EXPECT_EQ(add(3).result, "6");
-}
-
 TEST_F(ApiTest, AfterAnExceptionInAStateMachineRequestsAreRefusedWithTheReason) {
   begin_cluster(1);
   add(1);
@@ -479,40 +465,6 @@ TEST_F(ApiTest, AQueryThatThrowsOrHasTheWrongTypeIsRefused) {
   EXPECT_THROW(static_cast<void>(*thrown), std::logic_error) << "there is no value";
   EXPECT_THROW(static_cast<void>(thrown.operator->()), std::logic_error);
   EXPECT_EQ(*node(1).group().read([](const Tally&) noexcept { return 1; }).get(), 1);
-}
-
-TEST_F(ApiTest, AnExceptionInQueriedRefusesTheRead) {
-  class Shy : public Tally {
-   public:
-    [[nodiscard]] const StateMachine& query_target() const override {
-      throw std::runtime_error("ask somebody else");
-    }
-  };
-  members_ = {new_member(1)};
-  auto opened = Node::open(options_of(members_[0], Start::kNewCluster),
-                           [](GroupId) { return std::make_unique<Shy>(); });
-  ASSERT_TRUE(opened.has_value()) << opened.error().message;
-  nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
-  add(1);
-  const auto read = node(1).group().read([](const Tally& t) { return t.total(); }).get();
-  EXPECT_THAT(read.outcome.detail, HasSubstr("query_target() threw: ask somebody else"));
-  EXPECT_EQ(add(1).result, "2");
-}
-
-TEST_F(ApiTest, QueriesReceiveTheStateMachineInsideTheSessions) {
-  members_ = {new_member(1)};
-  auto opened = Node::open(options_of(members_[0], Start::kNewCluster),
-                           [](GroupId) { return with_sessions(std::make_unique<Tally>()); });
-  ASSERT_TRUE(opened.has_value()) << opened.error().message;
-  nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
-  const auto result_of = [&](const std::string& bytes) {
-    return at_the_leader([&](Group group) { return group.propose(bytes); }).result;
-  };
-  auto session = Session::from_result(result_of(Session::open_command(100)));
-  ASSERT_TRUE(session.has_value()) << session.error().message;
-  const auto command = session.value().command("7");
-  EXPECT_EQ(session.value().result(command.sequence, result_of(command.bytes)).value(), "7");
-  EXPECT_EQ(total(1), 7);
 }
 
 // ---- Stopping a node

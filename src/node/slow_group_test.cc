@@ -91,7 +91,7 @@ class SlowTally final : public StateMachine {
     return tally_.restore(folder, position);
   }
   std::uint64_t hash() override { return tally_.hash(); }
-  [[nodiscard]] const StateMachine& query_target() const override { return tally_; }
+  [[nodiscard]] auto total() const { return tally_.total(); }
 
  private:
   void pass(const std::string& function) {
@@ -161,7 +161,7 @@ class SlowGroupTest : public testing::ApiTest {
     return future.wait_for(std::chrono::seconds{0}) == std::future_status::ready;
   }
   Future<Response<std::int64_t>> local_total(std::uint64_t on, std::uint64_t id) {
-    return group(on, id).read([](const testing::Tally& tally) { return tally.total(); },
+    return group(on, id).read([](const SlowTally& tally) { return tally.total(); },
                               ReadKind::kLocal);
   }
   void await_total(std::uint64_t on, std::uint64_t id, std::int64_t expected) {
@@ -317,22 +317,6 @@ TEST_F(SlowGroupTest, ASnapshotEndsOnlyAfterItsFunctionWasDestroyed) {
   EXPECT_FALSE(is_ready(taken));
   calls_.release_all();
   EXPECT_TRUE(taken.get().done());
-}
-
-TEST_F(SlowGroupTest, ReopeningAfterASkippedCommandDelaysNoOtherGroup) {
-  open_first(1);
-  propose_many({1}, 3);
-  const Outcome failed = group(1, 1).propose("throw").get();
-  while (group(1, 1).status().get().value().health != Health::kMachineFailed) {
-    std::this_thread::yield();
-  }
-  calls_.block("open 1");
-  auto skipped = group(1, 1).skip_failed_command(failed.position.index);
-  calls_.await("open 1");
-  propose_many({2}, 1);
-  calls_.release_all();
-  EXPECT_TRUE(skipped.get().done());
-  await_total(1, 1, 3);
 }
 
 TEST_F(SlowGroupTest, TheNumberOfThreadsIsChecked) {

@@ -72,7 +72,7 @@ class StoredFormats : public TypedApiTest {
   }
 
   // Checks the state that DISABLED_WriteTheCurrentFormat has left in the node's directory.
-  void expect_written_state(bool has_removed_group) {
+  void expect_written_state() {
     options_.start = Start::kAgain;
     const auto archive = quorate::open<Archive>(options_);
     ASSERT_TRUE(archive.has_value()) << archive.error().message;
@@ -86,10 +86,8 @@ class StoredFormats : public TypedApiTest {
     EXPECT_GT(status.snapshot, Index{});
     EXPECT_EQ(status.members.at(0).data, "zone a");
     EXPECT_TRUE(archive->propose(Record{"new"}).get());
-    if (has_removed_group) {
-      EXPECT_THAT(describe(archive->node()->create(kRemovedGroup, members_).get()),
-                  ::testing::HasSubstr("has existed before"));
-    }
+    EXPECT_THAT(describe(archive->node()->create(kRemovedGroup, members_).get()),
+                ::testing::HasSubstr("has existed before"));
   }
 
   // Makes the node start from the backup of another one, so that its group has an origin (ADR 38).
@@ -107,17 +105,16 @@ class StoredFormats : public TypedApiTest {
 };
 
 TEST_F(StoredFormats, TheSnapshotAndTheLogOfEachFormatAreReplayed) {
-  ASSERT_TRUE(std::filesystem::exists("tests/formats/2"));
+  ASSERT_TRUE(std::filesystem::exists("tests/formats/0.1.0"));
   for (const auto& stored : std::filesystem::directory_iterator{"tests/formats"}) {
     SCOPED_TRACE(stored.path());
     std::filesystem::remove_all(options_.directory);
     std::filesystem::copy(stored, options_.directory, std::filesystem::copy_options::recursive);
-    // Only the directories of releases, whose names have dots, contain a removed group.
-    expect_written_state(stored.path().has_extension());
+    expect_written_state();
   }
 }
 
-TEST_F(StoredFormats, TheDirectoryOfADevelopmentBuildIsRefused) {
+TEST_F(StoredFormats, ADirectoryOfAnotherFormatIsRefused) {
   std::filesystem::create_directories(options_.directory);
   std::ofstream{options_.directory + "/identity"} << "quorate directory, version 1\n";
   for (const Start start : {Start::kAgain, Start::kNewCluster, Start::kJoin}) {
@@ -147,29 +144,23 @@ TEST_F(StoredFormats, DISABLED_WriteTheCurrentFormat) {
   }
   std::filesystem::copy(options_.directory, "tests/formats/" + describe(kHeaderVersion),
                         std::filesystem::copy_options::recursive);
-  expect_written_state(true);
+  expect_written_state();
 }
 
 // The directories use only some fields of this format (runtime/common/members.h).
 TEST(StoredMembers, AllFieldsKeepTheirEncoding) {
   Members members;
   members.set({NodeId{7}, {"h", 80}, true, {{"i", 81}}, 5, "z"});
-  members.skip_command({{Index{9}, Term{2}}});
-  members.set_read_only(true);
+  members.set_version(3);
+  members.set_origin(9);
   const std::string bytes =
-      "\x05\x01"           // version 5, one member
+      "\x08\x01"           // format 8, one member
       "\x07\x01\x50\x01h"  // n7, to be promoted, at h:80
       "\x01\x51\x01i"      // also at i:81
       "\x05\x01z"          // priority and data
-      "\x01\x09\x02"       // one skipped command
-      "\x01";              // read-only
+      "\x03\x09";          // version and origin
   EXPECT_EQ(members.encode().text(), bytes);
   EXPECT_EQ(Members::decode(Bytes::copy_of(bytes)).value(), members);
-
-  members.set_version(3);
-  const std::string longer = "\x06" + bytes.substr(1) + "\x03" + '\0';  // version 3, no timer
-  EXPECT_EQ(members.encode().text(), longer);
-  EXPECT_EQ(Members::decode(Bytes::copy_of(longer)).value(), members);
 }
 
 }  // namespace

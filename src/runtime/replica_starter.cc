@@ -118,19 +118,6 @@ bool ReplicaStarter::restart_replica(GroupId group) {
   return true;
 }
 
-Result<Applier::OpenMachine> ReplicaStarter::reopen_machine(GroupId group) {
-  auto recovered = storage_.wal->recover(group, 0);
-  QUORATE_RETURN_IF_ERROR(recovered);
-  auto machine = make_machine(machines_, group);
-  QUORATE_RETURN_IF_ERROR(machine);
-  auto replica = recover(group, std::move(*machine), std::move(*recovered), *storage_.snapshots);
-  QUORATE_RETURN_IF_ERROR(replica);
-  if (!replica->snapshot_error.empty()) {
-    return corrupt(replica->snapshot_error);
-  }
-  return std::move(replica->open_machine);
-}
-
 void ReplicaStarter::create(GroupId group, const Configuration& members, Done done,
                             const InitialSnapshot& initial_snapshot) {
   if (group == GroupId{}) {

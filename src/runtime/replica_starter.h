@@ -33,9 +33,6 @@ class ReplicaStarter {
   // Starts the replica of a group after its repair. Returns false if the disk reader must try
   // again.
   bool restart_replica(GroupId group);
-  // Opens a new instance of the state machine as after a restart: with the state on its disk, or
-  // with the newest snapshot.
-  Result<Applier::OpenMachine> reopen_machine(GroupId group);
 
   // ---- Thread-safe
 

@@ -112,8 +112,6 @@ Runtime::Parts::Parts(env::Env& node_env, RuntimeOptions node_options, MachineFa
   options.core.id = options.id;
   inbox.set_actor(*actor);
   workers.reader().set_restart([this](GroupId group) { return starter.restart_replica(group); });
-  workers.applier().set_recovery(*storage.wal,
-                                 [this](GroupId group) { return starter.reopen_machine(group); });
 }
 
 // Ends all actors before any part is destroyed.
@@ -274,12 +272,6 @@ void Runtime::set_options(GroupId group, const GroupOptions& options, Done done)
   }});
 }
 
-void Runtime::set_paused(GroupId group, bool paused, Done done) {
-  parts_->inbox.post(CallFunction{[&parts = *parts_, group, paused, done = std::move(done)] {
-    parts.driver.admin().set_paused(group, paused, done);
-  }});
-}
-
 Result<wal::ReadEntries> Runtime::read_log(GroupId group, Index first, Index last) {
   return parts_->options.is_witness ? invalid("this node is a witness, and stores no commands")
                                     : parts_->storage.wal->read(group, first, last, kReadLogBytes);
@@ -360,10 +352,6 @@ void Runtime::delete_spare_segments() {
 
 void Runtime::transfer(GroupId group, NodeId target, Done done, Term term) {
   parts_->inbox.post(TransferLeadershipTask{group, target, std::move(done), term});
-}
-
-void Runtime::skip_failed_command(GroupId group, Index index, Done done) {
-  parts_->inbox.post(SkipCommandTask{group, index, std::move(done), parts_->deadline()});
 }
 
 void Runtime::status(GroupId group, std::function<void(Result<Status>)> done) {

@@ -66,8 +66,6 @@ class Runtime final : public PeerRequests {
   // request is refused while this node is a member of the group.
   void remove(GroupId group, bool ends_everywhere, Done done);
   void set_options(GroupId group, const GroupOptions& options, Done done);
-  // Pauses or resumes the state machine (Group::pause).
-  void set_paused(GroupId group, bool paused, Done done);
   // Reads about a megabyte of entries, from `first` to at most `last`. Waits for the disk.
   Result<wal::ReadEntries> read_log(GroupId group, Index first, Index last);
 
@@ -87,8 +85,6 @@ class Runtime final : public PeerRequests {
   // Transfers the leadership. The target kNoNode means the best responsive successor
   // (raft/successor.h). If there is none, the request is refused as not ready.
   void transfer(GroupId group, NodeId target, Done done, Term term = {});
-  // Skips the command at which the leader's state machine has failed, on all members.
-  void skip_failed_command(GroupId group, Index index, Done done);
   // These functions implement PeerRequests (peer_requests.h).
   void ask_peer(PeerRequestTask request) override;
   void handle_kind(std::uint64_t kind, RequestHandler handler) override;

@@ -172,10 +172,11 @@ NodeImplementation& SimulatedMember::node() const {
 
 void SimulatedMember::send(const detail::TestedCommand& command, Done done) {
   if (command.is_query) {
-    group().read(ReadKind::kLinearizable, [this, query = command.bytes, done = std::move(done)](
-                                              const Outcome& outcome, const StateMachine*) {
-      done(outcome.done() ? run_query(query, outcome) : outcome);
-    });
+    node().read(kFirstGroup, ReadKind::kLinearizable, node().route(), {},
+                [this, query = command.bytes, done = std::move(done)](const Outcome& outcome,
+                                                                      const StateMachine*) {
+                  done(outcome.done() ? run_query(query, outcome) : outcome);
+                });
     return;
   }
   const bool is_timed = version_->is_typed;

@@ -47,6 +47,24 @@ class Tally : public MemoryMachine {
   std::int64_t total_ = 0;
 };
 
+// Blocks the state machine of a group in a query, until this object is destroyed.
+class BlockedMachine {
+ public:
+  explicit BlockedMachine(const Group& group) {
+    const auto entered = std::make_shared<std::promise<void>>();
+    const auto block = [entered, released = release_.get_future().share()](const StateMachine&) {
+      entered->set_value();
+      released.wait();
+      return true;
+    };
+    static_cast<void>(group.read(block, ReadKind::kLocal));
+    entered->get_future().wait();
+  }
+
+ private:
+  std::promise<void> release_;  // its destructor ends the wait
+};
+
 class ApiTest : public ::testing::Test {
  protected:
   ApiTest() {

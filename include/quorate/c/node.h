@@ -343,11 +343,6 @@ QUORATE_C_API quorate_status quorate_node_snapshot(quorate_node node, uint64_t g
 // exist. A new cluster can start from this folder (quorate_node_config::initial_snapshot).
 QUORATE_C_API quorate_status quorate_node_backup(quorate_node node, uint64_t group,
                                                  const char* folder, quorate_error* error);
-// UNSAFE. Skips the command at this index, at which the state machines have failed, on all members,
-// now and in the future. Only the leader accepts this request, and only while its own state machine
-// has failed at this command (docs/library/operate.md).
-QUORATE_C_API quorate_status quorate_node_skip_failed_command(quorate_node node, uint64_t group,
-                                                              uint64_t index, quorate_error* error);
 
 // The state of a node in a group: either it takes part, or the reason why it does not.
 typedef enum quorate_health QUORATE_C_ENUM {

@@ -18,10 +18,6 @@ class QUORATE_API TimedMachine {
   // Returns the time on the leader's clock at which the next timer expires. The leader then appends
   // a command that contains only this time.
   [[nodiscard]] virtual std::optional<Timestamp> next_timer() const { return std::nullopt; }
-  // Returns the number of the timer at whose command apply() has failed, or 0.
-  [[nodiscard]] virtual std::uint64_t failed_timer() const { return 0; }
-  // Drops the command of the timer with this number when the timer expires.
-  virtual void skip_timer(std::uint64_t /*number*/) {}
 };
 
 // Returns the timers of a StateMachine, which are empty unless it derives from TimedMachine.

@@ -38,7 +38,6 @@ namespace detail {
 enum class TimedKind : std::uint8_t {
   kTimeOnly = 0xa0,
   kCommand = 0xa1,
-  kInSession = 0xa2,  // only in old logs: a command of a session without an owner
   kFromClient = 0xa3,
 };
 inline constexpr std::size_t kTimedHeadBytes = 9;
@@ -96,6 +95,8 @@ class QUORATE_API TypedMachineBase : public MemoryMachine, public TimedMachine {
   // Lets each timer that expires append its command to `commands`, unless this is null. The
   // simulator names these commands in its reports.
   void record_timers(std::vector<std::string>* commands);
+  // Returns the number of the timer at whose command apply() has failed, or 0.
+  [[nodiscard]] std::uint64_t failed_timer() const { return running_timer_; }
   // Returns the timers in the order in which they expire, for the simulator.
   [[nodiscard]] std::vector<PendingTimer> pending_timers() const;
   // Executes a command whose apply() is const. Returns the encoded result.
@@ -111,8 +112,6 @@ class QUORATE_API TypedMachineBase : public MemoryMachine, public TimedMachine {
   [[nodiscard]] std::string save() const final;
   Result<void> load(std::string_view saved) final;
   [[nodiscard]] std::optional<Timestamp> next_timer() const final;
-  [[nodiscard]] std::uint64_t failed_timer() const final { return running_timer_; }
-  void skip_timer(std::uint64_t number) final;
   [[nodiscard]] std::uint32_t version() const noexcept final { return version_; }
 
  protected:
@@ -272,7 +271,7 @@ consteval bool is_valid_command() {
 // The names of the optional functions of a state machine. In WithOptionalNames, such a name is
 // ambiguous if the state machine declares it in any way.
 struct OptionalNames {
-  int after_load, may_fork, may_use_huge_pages;
+  int after_load, may_fork;
 };
 // Combines a state machine with these names.
 template <class Machine>
@@ -291,10 +290,6 @@ consteval void check_optional_functions() {
   static_assert(
       requires { &Names::may_fork; } || requires(const Machine& machine) { machine.may_fork(); },
       "declare may_fork as a public function: bool may_fork() const");
-  static_assert(
-      requires { &Names::may_use_huge_pages; } ||
-          requires(const Machine& machine) { machine.may_use_huge_pages(); },
-      "declare may_use_huge_pages as a public function: bool may_use_huge_pages() const");
 }
 // Checks a state machine and all its commands.
 template <class Machine>
@@ -461,12 +456,6 @@ class TypedMachine final : public TypedMachineBase {
   [[nodiscard]] bool may_fork() const override {
     if constexpr (requires { state_.may_fork(); }) {
       return state_.may_fork();
-    }
-    return false;
-  }
-  [[nodiscard]] bool may_use_huge_pages() const override {
-    if constexpr (requires { state_.may_use_huge_pages(); }) {
-      return state_.may_use_huge_pages();
     }
     return false;
   }

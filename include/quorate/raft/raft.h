@@ -2,6 +2,8 @@
 // an Output with the work that follows from them. A Raft has no threads, locks, clocks, callbacks
 // or I/O. A copy is an independent member in the same state.
 //
+// All headers in this folder are experimental: a minor release may change them.
+//
 // A program that does everything on one thread:
 //
 //     raft.step(now, event, output);

@@ -150,9 +150,6 @@ std::unique_ptr<StateMachine> CheckedMachines::make_unchecked(env::Files& files,
   if (setup_.typed) {
     return MemoryRegisters::typed(files, [this](const std::string& bug) { observer_.bug(bug); });
   }
-  if (setup_.sessions && !setup_.durable_machine) {
-    return MemoryRegisters::in_sessions(files);
-  }
   return std::make_unique<Registers>(
       files, Registers::Persistence{.file = setup_.durable_machine ? "/registers" : "",
                                     .every_batches = 20,

@@ -38,7 +38,7 @@ struct ClusterSetup {
   bool witness = false;
   // Each member has its id as its priority, so the voter with the highest id must lead.
   bool priorities = false;
-  // The nodes remove groups, join them again, and pause their state machines (group_faults.h).
+  // The nodes remove groups, and join them again (group_faults.h).
   bool group_faults = false;
   // The nodes run more groups, which restore slowly (side_groups.h). Requires: no disk is damaged.
   bool side_groups = false;

@@ -155,11 +155,10 @@ TEST(Cluster, AfterFaultsTheVoterWithTheHighestPriorityLeads) {
   run_seeds_with(&ClusterSetup::priorities);
 }
 
-TEST(Cluster, UnderFaultsGroupsAreRemovedJoinedAgainAndPaused) {
+TEST(Cluster, UnderFaultsGroupsAreRemovedAndJoinedAgain) {
   Counts counts = run_seeds_with(&ClusterSetup::group_faults);
   EXPECT_GT(counts["removed group"], 0U);
   EXPECT_GT(counts["group joined again"], 0U);
-  EXPECT_GT(counts["paused state machine"], 0U);
 }
 
 TEST(Cluster, UnderFaultsTheCallsOfAStateMachineNeverOverlap) {

@@ -9,7 +9,6 @@ namespace {
 
 constexpr int kAttemptsToLeave = 10;
 constexpr Duration kBetweenAttemptsToLeave = std::chrono::milliseconds{100};
-constexpr Duration kMaxPause = std::chrono::seconds{2};
 
 void ignore_outcome(const Outcome& /*outcome*/) {}
 
@@ -17,7 +16,6 @@ void ignore_outcome(const Outcome& /*outcome*/) {}
 
 void GroupFaults::add_to(Faults& faults, bool with_rejoins) {
   faults.add("temporary group", 4, [this](Faults::Fault& fault) { use_temporary_group(fault); });
-  faults.add("paused state machine", 2, [this](Faults::Fault& fault) { pause(fault); });
   if (with_rejoins) {
     faults.add("node that leaves the group", 4,
                [this](Faults::Fault& fault) { leave(fault.victim->index(), kAttemptsToLeave); });
@@ -54,17 +52,6 @@ void GroupFaults::end_group(Runtime& node, GroupId group) {
   node.remove(group, true, [this, group](const Outcome& outcome) {
     report_.counts["removed group"] += outcome.done() && ended_.insert(group).second ? 1 : 0;
   });
-}
-
-void GroupFaults::pause(Faults::Fault& fault) {
-  const auto set_paused = [this, i = fault.victim->index()](bool paused) {
-    if (Runtime* one = node_(i)) {
-      one->set_paused(kSimulatedGroup, paused, ignore_outcome);
-    }
-  };
-  set_paused(true);
-  // A paused leader applies no write, so the pause must end within the limit of LivenessCheck.
-  world_.after(std::min(fault.length, kMaxPause), [set_paused] { set_paused(false); });
 }
 
 // Removes the node from the members. As soon as the node knows this, it deletes its log.

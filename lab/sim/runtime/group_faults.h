@@ -1,6 +1,5 @@
 // GroupFaults: the operations on whole groups that a simulated cluster performs under faults. Nodes
-// create and end temporary groups, leave the main group and join it again with an empty log, and
-// pause their state machines.
+// create and end temporary groups, and leave the main group and join it again with an empty log.
 #pragma once
 
 #include <cstddef>
@@ -33,7 +32,6 @@ class GroupFaults {
  private:
   void use_temporary_group(Faults::Fault& fault);
   void end_group(Runtime& node, GroupId group);
-  void pause(Faults::Fault& fault);
   void leave(std::size_t i, int attempts);
   void join_again(std::size_t i, Term term_before);
   void set_voter(NodeId id, bool is_voter);

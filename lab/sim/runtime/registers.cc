@@ -16,20 +16,6 @@ namespace {
 constexpr std::uint64_t kMaxStateBytes = std::uint64_t{1} << 30U;
 constexpr const char* kSnapshotFile = "registers";
 
-class InMemory final : public MemoryMachine {
- public:
-  explicit InMemory(env::Files& files) : registers_(files) {}
-  std::string execute(std::string_view command) override {
-    return registers_.execute(command).value();
-  }
-  [[nodiscard]] std::string save() const override { return registers_.state(); }
-  Result<void> load(std::string_view saved) override { return registers_.load(std::string{saved}); }
-  [[nodiscard]] const Registers& registers() const { return registers_; }
-
- private:
-  Registers registers_;
-};
-
 struct ChangeRegister {
   std::string command;
 };
@@ -213,16 +199,6 @@ Result<void> Registers::load(const std::string& state) {
 }
 
 // ---- In a MemoryMachine
-
-std::unique_ptr<MemoryRegisters> MemoryRegisters::in_sessions(env::Files& files) {
-  std::unique_ptr<MemoryRegisters> made{new MemoryRegisters{files}};
-  auto inner = std::make_unique<InMemory>(files);
-  made->get_ = [&registers = inner->registers()](const std::string& key) {
-    return registers.get(key);
-  };
-  made->machine_ = with_sessions(std::move(inner));
-  return made;
-}
 
 std::unique_ptr<MemoryRegisters> MemoryRegisters::typed(
     env::Files& files, std::function<void(const std::string&)> on_bug) {

@@ -83,8 +83,6 @@ class MemoryRegisters final : public StateMachine, public detail::TimedMachine, 
   // The key under which typed() reports the number of timers that have not expired yet.
   static constexpr const char* kRunningTimers = "running timers";
 
-  // Returns a state machine that uses with_sessions().
-  static std::unique_ptr<MemoryRegisters> in_sessions(env::Files& files);
   // Returns a typed state machine, in which each command starts a timer. It calls `on_bug` if the
   // time goes back, or if a timer expires too early or twice.
   static std::unique_ptr<MemoryRegisters> typed(env::Files& files,
@@ -112,7 +110,7 @@ class MemoryRegisters final : public StateMachine, public detail::TimedMachine, 
   env::Files& files_;
   std::unique_ptr<MemoryMachine> machine_;
   std::function<std::string(const std::string& key)> get_;
-  std::function<void()> check_ = [] {};  // called after each batch
+  std::function<void()> check_;  // called after each batch
 };
 
 }  // namespace quorate::simenv

@@ -225,18 +225,6 @@ Error needs_migration(const MemberPaths& paths) {
                   paths.data_dir, prepare_command(ETCD, paths)));
 }
 
-// The files of a member are directly in the data directory, and not in its folder `member`.
-Error misplaced_files(env::Files& files, const MemberPaths& paths) {
-  if (files.exists(env::join(paths.data_dir, "snap/db"))) {
-    return invalid(fmt::format("--data-dir: {} is the folder `member`; give the directory above it",
-                               paths.data_dir));
-  }
-  return invalid(fmt::format(
-      "--data-dir: {0} has the layout of a development build; move its entries node, store, name, "
-      "cluster-token, peers-use-tls and removed into {0}/member",
-      paths.data_dir));
-}
-
 Result<void> prepare_restored(env::Files& files, Directory& directory, const MemberPaths& paths) {
   QUORATE_RETURN_IF_ERROR(check_has_only(ETCD, files, paths));
   const auto lock = lock_out(ETCD, files, paths);
@@ -457,7 +445,8 @@ Result<Program> undo(env::Files& files, const std::string& data_dir) {
 Result<void> make_servable(env::Env& env, const MemberPaths& paths, server::Logger& log) {
   if (env.files().exists(env::join(paths.data_dir, "store/live")) ||
       (paths.wal_dir.empty() && env.files().exists(env::join(paths.data_dir, "node/identity")))) {
-    return misplaced_files(env.files(), paths);
+    return invalid(fmt::format("--data-dir: {} is the folder `member`; give the directory above it",
+                               paths.data_dir));
   }
   const auto journal = read_journal(env.files(), paths.data_dir);
   QUORATE_RETURN_IF_ERROR(journal);

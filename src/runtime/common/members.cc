@@ -8,9 +8,7 @@
 namespace quorate {
 namespace {
 
-constexpr std::uint8_t kShortMembersFormat = 5;
-constexpr std::uint8_t kLongMembersFormat = 6;
-constexpr std::uint8_t kMembersFormatWithOrigin = 7;
+constexpr std::uint8_t kMembersFormat = 8;
 constexpr std::uint64_t kPromote = 1;
 constexpr std::uint64_t kWitness = 2;
 
@@ -23,9 +21,6 @@ static void layout(auto& io, Is<Address> auto& v) {
 }
 }  // namespace env
 
-// Omits the timer, which only the long format contains.
-static void layout(auto& io, Is<CommandId> auto& v) { io("entry", v.entry); }
-
 Result<Members> Members::decode(const Bytes& context) {
   Members members;
   if (context.empty()) {
@@ -33,7 +28,7 @@ Result<Members> Members::decode(const Bytes& context) {
   }
   wire::Decoder decoder{context, "members"};
   const std::uint8_t format = decoder.byte();
-  if (format < kShortMembersFormat || format > kMembersFormatWithOrigin) {
+  if (format != kMembersFormat) {
     decoder.fail("version " + std::to_string(format) +
                  " is unknown; use the version of Quorate that wrote it");
   }
@@ -54,35 +49,13 @@ Result<Members> Members::decode(const Bytes& context) {
     }
     members.members_.push_back(std::move(member));
   }
-  decoder("skipped", members.skipped_);
-  decoder("read_only", members.is_read_only_);
-  if (format >= kLongMembersFormat) {
-    decoder("version", members.version_);
-    for (CommandId& command : members.skipped_) {
-      decoder("timer", command.timer);
-    }
-    if (format == kMembersFormatWithOrigin) {
-      decoder("origin", members.origin_);
-    }
-    if (format != members.format()) {
-      decoder.fail("the long format contains no version and no timer, or no origin");
-    }
-  }
+  decoder("version", members.version_);
+  decoder("origin", members.origin_);
   decoder.expect_end();
   if (decoder.failed()) {
     return decoder.error();
   }
   return members;
-}
-
-// Returns the oldest format that can store these members.
-std::uint8_t Members::format() const {
-  if (origin_ != 0) {
-    return kMembersFormatWithOrigin;
-  }
-  const bool has_timer =
-      std::ranges::any_of(skipped_, [](const CommandId& command) { return command.timer != 0; });
-  return version_ != 0 || has_timer ? kLongMembersFormat : kShortMembersFormat;
 }
 
 Members Members::of(const Configuration& configuration) {
@@ -94,7 +67,7 @@ Members Members::of(const Configuration& configuration) {
 }
 
 Bytes Members::encode() const {
-  std::string out(1, static_cast<char>(format()));
+  std::string out(1, static_cast<char>(kMembersFormat));
   wire::append(out, members_.size());
   for (const Location& member : members_) {
     const std::uint64_t flags =
@@ -103,17 +76,7 @@ Bytes Members::encode() const {
     wire::append(out, member.others);
     wire::append(out, std::uint64_t{static_cast<std::uint32_t>(member.priority)}, member.data);
   }
-  wire::append(out, skipped_);
-  wire::append(out, is_read_only_);
-  if (format() >= kLongMembersFormat) {
-    wire::append(out, version_);
-    for (const CommandId& command : skipped_) {
-      wire::append(out, command.timer);
-    }
-  }
-  if (origin_ != 0) {
-    wire::append(out, origin_);
-  }
+  wire::append(out, version_, origin_);
   return Bytes::copy_of(std::string_view{out});
 }
 

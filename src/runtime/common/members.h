@@ -1,15 +1,13 @@
 // Members: the addresses of the members of a configuration, which learners become voters
-// automatically, which commands the group skips, whether it is read-only, its version, and its
-// origin. They are stored in Configuration::context, and so replicated with the configuration.
+// automatically, the group's version, and its origin. They are stored in Configuration::context,
+// and so replicated with the configuration.
 //
-//     members = format count member... count (index term)... read_only [version timer...] [origin]
+//     members = format count member... version origin
 //     member  = id flags port host count (port host)... priority data
 //
-// Numbers are varints, and read_only is the byte 0 or 1. A host and the data consist of their size
-// and their bytes. Members are sorted by id. Flag 1 means that the learner is promoted when it has
-// caught up, and flag 2 marks a witness. Each skipped command has an index, a term and a timer. The
-// format is the byte 7. If the origin is 0, it is omitted, and the format is 6. If all numbers in
-// brackets are 0, they are omitted, and the format is 5.
+// The format is the byte 8, and numbers are varints. A host and the data consist of their size and
+// their bytes. Members are sorted by id. Flag 1 means that the learner is promoted when it has
+// caught up, and flag 2 marks a witness.
 #pragma once
 
 #include <functional>
@@ -37,15 +35,6 @@ struct Location {
   friend bool operator==(const Location&, const Location&) = default;
 };
 
-// Identifies a command that has failed or is skipped: that of an entry, or that of a timer which
-// expires just before this entry.
-struct CommandId {
-  LogPosition entry;
-  std::uint64_t timer = 0;  // TimerId::number, or 0 for the entry's own command
-
-  friend bool operator==(const CommandId&, const CommandId&) = default;
-};
-
 class Members {
  public:
   // Decodes the context of a configuration. An empty context has no members.
@@ -61,15 +50,6 @@ class Members {
   [[nodiscard]] const Location* find(NodeId id) const;
   [[nodiscard]] const std::vector<Location>& all() const { return members_; }
 
-  // The commands that no member executes (Group::skip_failed_command).
-  [[nodiscard]] const std::vector<CommandId>& skipped_commands() const { return skipped_; }
-  void skip_command(CommandId command) { skipped_.push_back(command); }
-
-  // Returns whether the group is read-only. The leader of a read-only group appends no commands to
-  // the log (Group::set_read_only).
-  [[nodiscard]] bool is_read_only() const { return is_read_only_; }
-  void set_read_only(bool read_only) { is_read_only_ = read_only; }
-
   // Returns the lowest version of the state machine that can run the group (machine_versions.h).
   [[nodiscard]] std::uint32_t version() const { return version_; }
   void set_version(std::uint32_t version) { version_ = version; }
@@ -82,11 +62,7 @@ class Members {
   friend bool operator==(const Members&, const Members&) = default;
 
  private:
-  [[nodiscard]] std::uint8_t format() const;
-
   std::vector<Location> members_;  // sorted by id
-  std::vector<CommandId> skipped_;
-  bool is_read_only_ = false;
   std::uint32_t version_ = 0;
   std::uint64_t origin_ = 0;
 };

@@ -39,10 +39,10 @@ TEST(MembersTest, MayHaveSeveralAddresses) {
   }
 }
 
-TEST(MembersTest, MayHaveSkippedCommands) {
+TEST(MembersTest, MayHaveAVersionAndAnOrigin) {
   Members members = three();
-  members.skip_command({{Index{300}, Term{7}}});
-  members.skip_command({{Index{300}, Term{7}}, 200});
+  members.set_version(300);
+  members.set_origin(200);
   const auto decoded = Members::decode(members.encode());
   ASSERT_TRUE(decoded.has_value()) << decoded.error().message;
   EXPECT_EQ(decoded.value(), members);
@@ -73,7 +73,7 @@ TEST(MembersTest, ATruncatedContextIsRefused) {
 
 TEST(MembersTest, OtherVersionsAreRefused) {
   std::string bytes{three().encode().text()};
-  for (const int version : {1, 4, 8}) {
+  for (const int version : {1, 7, 9}) {
     bytes.front() = static_cast<char>(version);
     EXPECT_THAT(Members::decode(Bytes::copy_of(bytes)).error().message,
                 HasSubstr("version " + std::to_string(version) + " is unknown"));
@@ -81,9 +81,9 @@ TEST(MembersTest, OtherVersionsAreRefused) {
 }
 
 TEST(MembersTest, AnInvalidPortIsReported) {
-  // version 5, one member: id 1, no flags, port 65536, host "a"
+  // version 8, one member: id 1, no flags, port 65536, host "a"
   const Bytes context =
-      Bytes::copy_of(std::string_view{"\x05\x01\x01\x00\x80\x80\x04\x01"
+      Bytes::copy_of(std::string_view{"\x08\x01\x01\x00\x80\x80\x04\x01"
                                       "a",
                                       9});
   EXPECT_THAT(Members::decode(context).error().message, HasSubstr("65536"));

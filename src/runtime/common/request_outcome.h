@@ -18,6 +18,9 @@
 
 namespace quorate {
 
+// Receives the outcome of a request, exactly once (see Callback in quorate/future.h).
+using Done = std::function<void(Outcome)>;
+
 Outcome done_at(LogPosition position, std::string result = {});
 Outcome refused(Refusal why, std::string detail, NodeId leader = {});
 Outcome rejected_at(LogPosition position, const Error& rejection);

@@ -46,42 +46,6 @@ void AdminRequests::on_transfer_leadership(TransferLeadershipTask& task) {
   groups_.schedule(replica);
 }
 
-// Appends a configuration that lists the skipped command. Refuses to skip any other command than
-// the one at which the leader's state machine has failed, because other members may have executed
-// it.
-void AdminRequests::on_skip_command(SkipCommandTask& task) {
-  if (const auto rejection = gate_.rejection_for(task.group)) {
-    task.done(*rejection);
-    return;
-  }
-  const Replica& replica = *groups_.find(task.group);
-  if (replica.leader() != context_.self) {
-    task.done(refused(Refusal::kNotLeader, {}, replica.leader()));
-    return;
-  }
-  const CommandId command = replica.failed_command();
-  if (task.index == Index{} || task.index != command.entry.index) {
-    task.done(
-        refused(Refusal::kInvalid, "the state machine of the leader has not failed at entry " +
-                                       std::to_string(task.index.value())));
-    return;
-  }
-  ChangeMembershipTask change{task.group, {}, {}, task.deadline};
-  change.revise = [command](const Configuration& now) {
-    return with_revised_members(now, [&](Members& members) { members.skip_command(command); });
-  };
-  change.done = [this, task = std::move(task)](const Outcome& outcome) {
-    const bool again = outcome.fate == Fate::kRefused && turn_.now < task.deadline &&
-                       (outcome.why == Refusal::kTransferring || outcome.why == Refusal::kNotReady);
-    if (again) {
-      retries_.add(task);
-    } else {
-      task.done(outcome);
-    }
-  };
-  on_change_membership(change);
-}
-
 void AdminRequests::on_status(StatusTask& task) {
   Replica* replica = groups_.find(task.group);
   if (replica == nullptr) {
@@ -127,21 +91,6 @@ void AdminRequests::confirm_leadership(GroupId group, Done done) {
                        .completion = {without_machine(std::move(done)), kNever, false},
                        .term = replica.raft().basic_status().term});
   groups_.schedule(replica);
-}
-
-void AdminRequests::set_paused(GroupId group, bool paused, Done done) {
-  if (const auto rejection = gate_.rejection_for(group)) {
-    done(*rejection);
-    return;
-  }
-  groups_.find(group)->set_paused(paused);
-  groups_.schedule(*groups_.find(group));
-  if (paused) {
-    log_note(context_.observer, group, "the state machine is paused");
-  } else {
-    log_note(context_.observer, group, "the state machine resumes");
-  }
-  turn_.applier.push_back({group, RunQuery{without_machine(std::move(done))}});
 }
 
 }  // namespace quorate

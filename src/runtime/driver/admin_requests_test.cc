@@ -10,7 +10,7 @@ using ::testing::IsEmpty;
 
 class AdminRequestsTest : public DriverFixture {
  protected:
-  AdminRequests admin_{context_, turn_, groups_, gate_, retries_};
+  AdminRequests admin_{context_, turn_, groups_, gate_};
 };
 
 TEST_F(AdminRequestsTest, AnInvalidChangeDoesNotReachTheCore) {
@@ -20,14 +20,6 @@ TEST_F(AdminRequestsTest, AnInvalidChangeDoesNotReachTheCore) {
   admin_.on_change_membership(task);
   EXPECT_THAT(outcomes_, ElementsAre(IsRefused(Refusal::kInvalid)));
   EXPECT_THAT(run_replicas(), IsEmpty());
-}
-
-TEST_F(AdminRequestsTest, AFollowerRefusesToSkipACommandAndNamesTheLeader) {
-  add_follower(kOne);
-  SkipCommandTask task{kOne, Index{1}, record(), kNever};
-  admin_.on_skip_command(task);
-  ASSERT_THAT(outcomes_, ElementsAre(IsRefused(Refusal::kNotLeader)));
-  EXPECT_EQ(outcomes_[0].leader, kOther);
 }
 
 TEST_F(AdminRequestsTest, ASnapshotIsRequestedFromTheApplierUnlessTheDiskIsFull) {

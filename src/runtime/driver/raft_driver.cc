@@ -104,7 +104,6 @@ void RaftDriver::run_task(DriverTask& task) {
                         [&](CallFunction& it) { it.function(); },
                         [&](ChangeMembershipTask& it) { admin_.on_change_membership(it); },
                         [&](TransferLeadershipTask& it) { admin_.on_transfer_leadership(it); },
-                        [&](SkipCommandTask& it) { admin_.on_skip_command(it); },
                         [&](StatusTask& it) { admin_.on_status(it); },
                         [&](AllStatusesTask& it) { admin_.on_all_statuses(it); },
                         [&](RequestSnapshotTask& it) { admin_.on_request_snapshot(it); },
@@ -115,7 +114,6 @@ void RaftDriver::run_task(DriverTask& task) {
                         [&](OldEntriesFound& it) { log_budget_.on_old_entries_found(it); },
                         [&](MachineFailed& it) { on_machine_failed(it); },
                         [&](ApplierBlocked& it) { hand_over(groups_.find(it.group)); },
-                        [&](MachineReplaced& it) { on_machine_replaced(it); },
                         [&](FenceReplica& it) { repairs_.on_fence_replica(it); },
                         [&](CorruptEntryFound& it) { repairs_.on_corrupt_entry_found(it); },
                         [&](CorruptSnapshotFound& it) { repairs_.on_corrupt_snapshot_found(it); },
@@ -237,10 +235,10 @@ void RaftDriver::on_machine_failed(MachineFailed& failed) {
   if (replica == nullptr) {
     return;
   }
-  if (failed.command == CommandId{}) {
+  if (!failed.is_at_command) {
     groups_.add_event(*replica, Stop{});
   }
-  replica->end(why, failed.command);
+  replica->end(why);
   offer_leadership(failed.group, {});
 }
 
@@ -250,8 +248,7 @@ void RaftDriver::on_machine_failed(MachineFailed& failed) {
 // failed, too, ignores the request (Replica::end).
 void RaftDriver::offer_leadership(GroupId id, std::vector<NodeId> tried) {
   const Replica* replica = groups_.find(id);
-  if (replica == nullptr || replica->failed_command() == CommandId{} ||
-      replica->leader() != context_.self) {
+  if (replica == nullptr || !replica->has_ended() || replica->leader() != context_.self) {
     return;
   }
   const NodeId successor = best_successor(replica->raft(), {.excluded = tried});
@@ -265,14 +262,6 @@ void RaftDriver::offer_leadership(GroupId id, std::vector<NodeId> tried) {
                                  offer_leadership(id, tried);
                                }
                              }});
-}
-
-void RaftDriver::on_machine_replaced(MachineReplaced& replaced) {
-  if (Replica* replica = groups_.find(replaced.group)) {
-    replica->resume();
-  }
-  report_event(context_.observer, NodeEvent::Kind::kRepaired, replaced.group,
-               "the state machine continues without the skipped commands");
 }
 
 // ---- Messages and connections of other nodes

@@ -92,7 +92,6 @@ class RaftDriver final : public PeerTransportEvents {
   void on_disk_status(const DiskStatus& disk);
   void on_machine_failed(MachineFailed& failed);
   void offer_leadership(GroupId id, std::vector<NodeId> tried);
-  void on_machine_replaced(MachineReplaced& replaced);
 
   void on_group_message(NodeId from, GroupMessage& received);
   void on_snapshot_offer(NodeId from, SnapshotOffer& offer);
@@ -117,7 +116,7 @@ class RaftDriver final : public PeerTransportEvents {
   RetryQueue retries_{context_, turn_};
   RequestForwarder forwarder_;
   ClientRequests clients_{context_, turn_, groups_, gate_, retries_, forwarder_};
-  AdminRequests admin_{context_, turn_, groups_, gate_, retries_};
+  AdminRequests admin_{context_, turn_, groups_, gate_};
   LogBudget log_budget_{context_, turn_, groups_, gate_};
 
   std::uint64_t direct_bytes_ = 0;     // of the commands that have bypassed the mailbox

@@ -107,16 +107,7 @@ static void layout(auto& io, Is<PeerRequest> auto& v) {
   io("kind", v.kind);
   io("group", v.group);
   io("body", v.body);
-  if constexpr (requires { io.fail(""); }) {
-    if (!io.rest().empty()) {
-      io("min_version", v.min_version);
-      if (v.min_version == 0) {
-        io.fail("version 0 must be omitted");
-      }
-    }
-  } else if (v.min_version != 0) {
-    io("min_version", v.min_version);
-  }
+  io("min_version", v.min_version);
 }
 static void layout(auto& io, Is<VersionReport::OfGroup> auto& v) {
   io("group", v.group);

@@ -11,7 +11,7 @@
 //     7 entry      group entry                          the entry that `ask` requested
 //     8 no-entry   group index term why last-term       the sender cannot send this entry
 //     9 ask-offer  group index term                     requests a snapshot up to this index
-//    10 request    number kind group bytes [version]    a request to a member (peer_requests.h)
+//    10 request    number kind group bytes version      a request to a member (peer_requests.h)
 //    11 ask-end    group term                           requests the end of the leader's log
 //    12 end        group term index                     the end of the log of this term's leader
 //    13 response   number outcome                       the response to `request`
@@ -110,7 +110,7 @@ struct PeerRequest {
   std::uint64_t kind = 0;
   GroupId group;
   Bytes body;
-  std::uint32_t min_version = 0;  // of a command; 0 is not encoded
+  std::uint32_t min_version = 0;  // of a command
 };
 struct PeerResponse {
   std::uint64_t number = 0;

@@ -7,18 +7,13 @@
 
 namespace quorate {
 
-std::optional<Refused> CommandAdmission::check(const Raft& raft,
-                                               const ReplicaEvent& pending) const {
+std::optional<Refused> CommandAdmission::check(const Raft& raft, const ReplicaEvent& pending) {
   if (pending.term != Term{}) {
     const BasicStatus at = raft.basic_status();
     if (at.role != Role::kLeader || at.term != pending.term) {
       return Refused{Refusal::kNotLeader, at.leader != at.id ? at.leader : kNoNode,
                      "this node does not lead in term " + std::to_string(pending.term.value())};
     }
-  }
-  if (is_read_only_ && std::holds_alternative<Propose>(pending.event) &&
-      raft.basic_status().role == Role::kLeader) {
-    return Refused{Refusal::kInvalid, {}, "the group is read-only"};
   }
   return std::nullopt;
 }

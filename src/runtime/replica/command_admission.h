@@ -1,5 +1,5 @@
 // CommandAdmission: checks the conditions of a request that the core does not know. These are the
-// term that the caller expects, the read-only mode, and the version of the state machine that a
+// term that the caller expects, and the version of the state machine that a
 // command needs (machine_versions.h).
 #pragma once
 
@@ -21,12 +21,9 @@ class CommandAdmission {
 
   CommandAdmission(NodeId self, std::uint32_t machine_version) : versions_(self, machine_version) {}
 
-  void on_configuration(const Members& members) {
-    group_version_ = members.version();
-    is_read_only_ = members.is_read_only();
-  }
+  void on_configuration(const Members& members) { group_version_ = members.version(); }
   // Returns why the core must not receive this event, or nullopt.
-  [[nodiscard]] std::optional<Refused> check(const Raft& raft, const ReplicaEvent& pending) const;
+  [[nodiscard]] static std::optional<Refused> check(const Raft& raft, const ReplicaEvent& pending);
   [[nodiscard]] std::uint32_t group_version() const { return group_version_; }
   // Appends a configuration with the version that a command needs. Each member receives it before
   // the command, so the command need not wait for its commit. Returns why the command must be
@@ -44,7 +41,6 @@ class CommandAdmission {
  private:
   MachineVersions versions_;
   std::uint32_t group_version_ = 0;
-  bool is_read_only_ = false;
 };
 
 }  // namespace quorate

@@ -200,7 +200,7 @@ std::optional<Refused> Replica::admit(const ReplicaEvent& pending, RequestId id,
   if (end_reason_ != nullptr && needs_machine(pending.event)) {
     return Refused{Refusal::kShutDown, {}, *end_reason_};
   }
-  if (auto refusal = admission_.check(raft(), pending)) {
+  if (auto refusal = CommandAdmission::check(raft(), pending)) {
     return refusal;
   }
   if (pending.min_version <= admission_.group_version()) {
@@ -331,7 +331,7 @@ void Replica::carry_out(DriverTurn& turn) {
     send(message, turn);
   }
   persist(turn);  // after the messages, because the write reuses their encoded entries
-  feed_.deliver(id_, raft(), pending_work_->requests, turn);
+  feed_.deliver(id_, pending_work_->requests, turn);
   if (std::ranges::count(output.state_changes, StateChange::kRemoved) > 0) {
     pending_work_->requests.proposals().on_removed();
   }
@@ -424,7 +424,6 @@ void Replica::update_configuration() {
   }
   origin_ = members.origin();
   admission_.on_configuration(members);
-  feed_.on_configuration(configuration_index_, members);
   duties_.on_configuration(raft(), members);
   core_.set_witnesses(members.witnesses());
   if (observer_ != nullptr) {
@@ -445,17 +444,9 @@ Instant Replica::wake_at() const {
   return std::min({wake_at_, deadline, feed_.next_stall_check()});
 }
 
-void Replica::end(const std::string& why, CommandId failed_command) {
+void Replica::end(const std::string& why) {
   end_reason_ = std::make_unique<const std::string>(why);
-  failed_command_ = failed_command;
   abandon(why);
-}
-
-void Replica::resume() {
-  if (!is_fenced_) {
-    end_reason_.reset();
-  }
-  failed_command_ = {};
 }
 
 void Replica::abandon(const std::string& why) {

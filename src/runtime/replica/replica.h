@@ -86,8 +86,6 @@ class Replica {
   void request_snapshot(Index reaching, Done done, DriverTurn& turn,
                         bool is_for_log_budget = false) const;
   Result<void> set_durations(const Options& options) { return core_.set_durations(options); }
-  // Stops or continues passing committed entries and received snapshots to the applier.
-  void set_paused(bool paused) { feed_.set_paused(paused); }
   // Sets the time at which the next timer of the state machine expires.
   void set_command_timer(std::optional<Timestamp> due) { duties_.set_command_timer(due); }
   // Calls the completion when this member has applied the entry at `position`. The leader has
@@ -99,15 +97,13 @@ class Replica {
   void abandon(const std::string& why);
   // Calls abandon(), and refuses all later commands and reads with the reason `why`. If the state
   // machine has failed at a command, the core continues, but does not accept leadership from
-  // another member. resume() ends this state.
-  void end(const std::string& why, CommandId failed_command = {});
-  void resume();
+  // another member.
+  void end(const std::string& why);
+  [[nodiscard]] bool has_ended() const { return end_reason_ != nullptr; }
   // Returns why the replica is fenced, or null. A fenced replica must not even serve local reads.
   [[nodiscard]] const std::string* fence_reason() const {
     return is_fenced_ ? end_reason_.get() : nullptr;
   }
-  // Returns the command at which the state machine has failed, or index 0.
-  [[nodiscard]] CommandId failed_command() const { return failed_command_; }
 
   // Returns how many proposals wait until the applier receives their entries.
   [[nodiscard]] std::size_t waiting() const;
@@ -171,7 +167,6 @@ class Replica {
   bool has_noted_other_origin_ = false;
   std::uint64_t origin_ = 0;
   std::unique_ptr<const std::string> end_reason_;  // the argument of end(), or null
-  CommandId failed_command_;
 
   CommandAdmission admission_;
   LeaderDuties duties_;

@@ -41,8 +41,6 @@ class WaitingRequests {
   [[nodiscard]] PendingProposals& proposals() { return proposals_; }
   [[nodiscard]] std::size_t reads() const { return reads_.size(); }
   [[nodiscard]] bool empty() const { return proposals_.empty() && open_.empty() && reads_.empty(); }
-  // Returns the last entry that can be passed to the applier, as of the last call of expire().
-  [[nodiscard]] Index ready() const { return ready_; }
 
  private:
   void handle_answer(Answer& answer, Completion& completion, const std::string* end_reason,

@@ -66,12 +66,6 @@ struct TransferLeadershipTask {
   Done done;
   Term term = {};  // RequestConditions::term
 };
-struct SkipCommandTask {
-  GroupId group;
-  Index index;
-  Done done;
-  Instant deadline;
-};
 struct StatusTask {
   GroupId group;
   std::function<void(Result<Status>)> done;
@@ -153,18 +147,13 @@ struct MachineFailed {
   std::string why;
   // If the state machine has failed because it needs a corrupt entry: the index of this entry.
   std::optional<Index> lacks = {};
-  // The command that the state machine cannot execute. The replica then continues to vote and to
-  // replicate the log. Otherwise, such a command would stop all members.
-  CommandId command = {};
+  // The state machine cannot execute a command. The replica then continues to vote and to replicate
+  // the log. Otherwise, such a command would stop all members.
+  bool is_at_command = false;
 };
 // Reports that the state machine waits for an entry that the log cannot read. A leader then cannot
 // answer any request, so it transfers its leadership.
 struct ApplierBlocked {
-  GroupId group;
-};
-// Reports that a new instance has replaced the state machine of a group, because an operator has
-// skipped a command. The new instance has not received this command.
-struct MachineReplaced {
   GroupId group;
 };
 // Fences a group that has lost entries or its snapshot. The group starts after its repair
@@ -203,12 +192,13 @@ struct SendToPeer {
 struct StopDriver {
   std::function<void()> done;
 };
-using DriverTask = std::variant<
-    ProposeTask, ReadTask, PeerRequestTask, ChangeMembershipTask, TransferLeadershipTask,
-    SkipCommandTask, StatusTask, AllStatusesTask, RequestSnapshotTask, PeerResponseTask,
-    CallFunction, CoreEvent, AddReplica, CreateReplica, DiskStatus, MachineFailed, ApplierBlocked,
-    MachineReplaced, FenceReplica, CorruptEntryFound, CorruptSnapshotFound, RepairCompleted,
-    AnswerMissingEntry, SendToPeer, StopDriver, RemoveGroupTask, SetCommandTimer, OldEntriesFound>;
+using DriverTask =
+    std::variant<ProposeTask, ReadTask, PeerRequestTask, ChangeMembershipTask,
+                 TransferLeadershipTask, StatusTask, AllStatusesTask, RequestSnapshotTask,
+                 PeerResponseTask, CallFunction, CoreEvent, AddReplica, CreateReplica, DiskStatus,
+                 MachineFailed, ApplierBlocked, FenceReplica, CorruptEntryFound,
+                 CorruptSnapshotFound, RepairCompleted, AnswerMissingEntry, SendToPeer, StopDriver,
+                 RemoveGroupTask, SetCommandTimer, OldEntriesFound>;
 
 // ---- Tasks of the log writer
 
@@ -226,10 +216,6 @@ struct RepairTask {
 struct ApplyBatch {
   std::vector<Entry> entries;
   std::vector<PendingProposals::AppliedProposal> due;
-};
-// Lists the commands that the group skips, according to the newest committed configuration.
-struct SkipCommands {
-  std::vector<CommandId> commands;
 };
 struct RestoreSnapshot {
   SnapshotMeta snapshot;
@@ -267,8 +253,8 @@ struct SetSnapshotInterval {
 };
 struct ApplierTask {
   GroupId group;
-  std::variant<ApplyBatch, SkipCommands, RestoreSnapshot, RunQuery, SnapshotEnded, HashEnded,
-               TakeSnapshot, RemakeSnapshot, SetSnapshotInterval, RemoveGroupTask>
+  std::variant<ApplyBatch, RestoreSnapshot, RunQuery, SnapshotEnded, HashEnded, TakeSnapshot,
+               RemakeSnapshot, SetSnapshotInterval, RemoveGroupTask>
       what;
 };
 

@@ -7,7 +7,6 @@
 #include "base/assert.h"
 #include "base/overloaded.h"
 #include "quorate/detail/timed_machine.h"
-#include "runtime/common/members.h"
 #include "runtime/common/user_callback.h"
 #include "runtime/common/witness.h"
 #include "runtime/workers/applied_state.h"
@@ -22,8 +21,6 @@ constexpr Duration kFlushDelayAfterSnapshot = std::chrono::seconds{20};
 // The pause between a failed snapshot and the next one. If the disk was full, an immediate attempt
 // would fail, too.
 constexpr Duration kSnapshotRetryDelay = std::chrono::seconds{10};
-// replay() applies the log again in batches of this many bytes.
-constexpr std::uint64_t kReplayBytes = 1U << 20U;
 // The number of groups that can restore at the same time.
 constexpr std::size_t kMaxRestores = 4;
 // The number of groups that can flush at the same time. It is far above what the log's budget
@@ -38,16 +35,6 @@ std::string machine_failed(const std::string& why) {
 // configuration entry that it applies. It cannot take a snapshot before, because each snapshot
 // contains the members.
 bool knows_members(const SnapshotMeta& at) { return !at.configuration.voters.empty(); }
-
-// Returns the commands that the configuration of this state lists as skipped.
-std::vector<CommandId> skipped_commands(const SnapshotMeta& at) {
-  const auto members = Members::decode(at.configuration.context);
-  return members ? members->skipped_commands() : std::vector<CommandId>{};
-}
-
-bool contains(const std::vector<CommandId>& commands, const CommandId& command) {
-  return std::ranges::find(commands, command) != commands.end();
-}
 
 Result<SnapshotMeta> persisted_state(StateMachine& machine) {
   const auto position = call_user_code("persisted()", [&] { return machine.persisted(); });
@@ -74,8 +61,9 @@ Applier::Applier(env::Env& env, wal::SnapshotStore& snapshots, SnapshotPolicy po
 
 void Applier::add_group(GroupId group, OpenMachine open_machine) {
   GroupState state;
-  state.after_bytes = policy_.after_bytes;
-  begin(state, std::move(open_machine));
+  state.open_machine = std::move(open_machine);
+  state.hashes = HashSchedule{hashes_, env_.now()};
+  set_snapshot_interval(state, policy_.after_bytes);
   const MutexLock lock{mutex_};
   const bool is_new = groups_.try_emplace(group, std::move(state)).second;
   QUORATE_ASSERT(is_new);
@@ -119,13 +107,11 @@ void Applier::run_turn(GroupId group) {
   GroupState& state = state_of(group);
   if (const std::optional<NextStep> step = std::exchange(state.next_step, std::nullopt)) {
     step->run();
-    replace_if_outdated(group, state);
   } else {
     std::vector<ApplierTask> tasks = queue_.take(group);
     std::size_t handled = 0;
     while (handled < tasks.size() && !state.next_step) {
       handle(tasks[handled++], state);
-      replace_if_outdated(group, state);
     }
     queue_.put_back(group, std::move(tasks), handled);
   }
@@ -141,7 +127,6 @@ void Applier::run_turn(GroupId group) {
 void Applier::handle(ApplierTask& task, GroupState& state) {
   const GroupId group = task.group;
   std::visit(Overloaded{[&](ApplyBatch& it) { on_apply_batch(group, state, it); },
-                        [&](SkipCommands& it) { on_skip_commands(group, state, it); },
                         [&](RestoreSnapshot& it) { on_restore_snapshot(group, state, it); },
                         [&](RunQuery& it) { on_run_query(group, state, it); },
                         [&](SnapshotEnded& it) { on_snapshot_ended(group, state, it); },
@@ -163,12 +148,6 @@ bool Applier::is_in_use(const GroupState& state) {
   return state.next_step || state.snapshotting || state.hashing;
 }
 
-void Applier::replace_if_outdated(GroupId group, GroupState& state) {
-  if (state.is_outdated && !state.removal && !is_in_use(state)) {
-    continue_on(restorers_, state, [this, group, &state] { replace_machine(group, state); });
-  }
-}
-
 // Destroys the state machine, and lets the snapshotter continue the removal.
 void Applier::remove_group(GroupId group) {
   GroupState& state = state_of(group);
@@ -184,19 +163,8 @@ void Applier::remove_group(GroupId group) {
 
 // ---- Tasks
 
-void Applier::begin(GroupState& state, OpenMachine open_machine) {
-  const std::uint64_t after_bytes = state.after_bytes;
-  state = {};
-  state.open_machine = std::move(open_machine);
-  state.hashes = HashSchedule{hashes_, env_.now()};
-  set_snapshot_interval(state, after_bytes);
-  set_skipped(state, skipped_commands(state.open_machine.at));
-  state.delivered = state.open_machine.at.last.index;
-}
-
 void Applier::on_apply_batch(GroupId group, GroupState& state, ApplyBatch& batch) {
   DueProposals due{batch.due};  // proposals that are not completed yet
-  state.delivered = batch.entries.back().index;
   if (state.failure.empty()) {
     apply(group, state, batch, due);
   }
@@ -215,74 +183,6 @@ void Applier::on_apply_batch(GroupId group, GroupState& state, ApplyBatch& batch
   snapshot_if_due(group, state);
 }
 
-// Replaces the state machine if it has already received one of the skipped commands. It may have
-// failed at this command, or may have executed it, if this member runs a corrected program.
-void Applier::on_skip_commands(GroupId /*group*/, GroupState& state, SkipCommands& skip) {
-  const Index last = state.open_machine.at.last.index;
-  state.is_outdated |= std::ranges::any_of(skip.commands, [&](const CommandId& command) {
-    return command.entry.index <= last && !contains(state.skipped, command);
-  });
-  set_skipped(state, std::move(skip.commands));
-  if (state.is_outdated) {
-    state.failure = "it has received a skipped command, and is being replaced";
-  }
-}
-
-// The applier omits skipped entries itself, but only the state machine can omit timers.
-void Applier::set_skipped(GroupState& state, std::vector<CommandId> commands) {
-  state.skipped = std::move(commands);
-  for (const CommandId& command : state.skipped) {
-    if (command.timer != 0 && state.open_machine.machine != nullptr) {
-      detail::timers_of(*state.open_machine.machine).skip_timer(command.timer);
-    }
-  }
-}
-
-// Replaces a state machine that has received a skipped command. Opens a new instance as after a
-// restart, and applies the rest of the log to it, without the skipped commands.
-void Applier::replace_machine(GroupId group, GroupState& state) {
-  const Index delivered = state.delivered;
-  SkipCommands skip{std::move(state.skipped)};
-  state.open_machine.machine.reset();  // before the new instance uses the same files
-  auto opened = reopen_(group);
-  begin(state, opened ? std::move(*opened) : OpenMachine{});
-  state.delivered = std::max(state.delivered, delivered);
-  on_skip_commands(group, state, skip);
-  if (!opened || std::exchange(state.is_outdated, false)) {
-    fail(group, state,
-         opened ? "its stored state contains a command that the group has skipped. Remove "
-                  "this node from the group, and add a new one with an empty directory"
-                : opened.error().message);
-    return;
-  }
-  continue_on(appliers_, state, [this, group, &state] { replay(group, state); });
-}
-
-// Applies the next batch of the log to a new instance. This runs on an applier like every call of
-// apply(), and other groups get their turns between two batches.
-void Applier::replay(GroupId group, GroupState& state) {
-  const LogPosition& last = state.open_machine.at.last;
-  if (last.index >= state.delivered) {
-    driver_.post(MachineReplaced{group});
-    driver_.post(CoreEvent{group, Applied{last.index}});
-    state.timer = detail::timers_of(*state.open_machine.machine).next_timer();
-    driver_.post(SetCommandTimer{group, state.timer});
-    return;
-  }
-  auto read = log_->read(group, last.index.next(), state.delivered, kReplayBytes);
-  if (!read || read->entries.empty()) {
-    fail(group, state,
-         read ? "the entry after " + describe(last) + " is corrupt; restart this node"
-              : read.error().message);
-    return;
-  }
-  DueProposals none;
-  apply(group, state, {std::move(read->entries), {}}, none);
-  if (state.failure.empty()) {
-    continue_on(appliers_, state, [this, group, &state] { replay(group, state); });
-  }
-}
-
 void Applier::apply(GroupId group, GroupState& state, const ApplyBatch& batch, DueProposals& due) {
   SnapshotMeta& at = state.open_machine.at;
   std::vector<Command> commands;
@@ -297,7 +197,7 @@ void Applier::apply(GroupId group, GroupState& state, const ApplyBatch& batch, D
     }
     applied = false;
     at.last = entry.position();
-    if (entry.kind == EntryKind::kCommand && !contains(state.skipped, {entry.position()})) {
+    if (entry.kind == EntryKind::kCommand) {
       commands.push_back({entry.index, entry.term, entry.payload.text()});
       state.open_machine.bytes_since_snapshot += entry.cost();
     } else if (entry.kind == EntryKind::kConfiguration) {
@@ -368,16 +268,11 @@ void Applier::report_failed_apply(GroupId group, GroupState& state,
   if (!applied && results < commands.size()) {
     const Command& command = commands[results];
     const LogPosition position{command.index, command.term};
-    const std::uint64_t timer = detail::timers_of(*state.open_machine.machine).failed_timer();
     fail(group, state,
          "entry " + describe(position) + " of " + describe(group) + ": " + applied.error().message +
              ". This node applies no more entries before you restart it with a program that can "
-             "execute this command. If no member can execute it, you can skip it on all members: "
-             "run `quorate members unsafe-skip " +
-             std::to_string(position.index.value()) +
-             "`, or call Group::skip_failed_command() (in C: quorate_node_skip_failed_command)" +
-             (timer != 0 ? ". This skips only the timer, and keeps the entry" : ""),
-         {position, timer});
+             "execute this command (docs/library/operate.md)",
+         /*is_at_command=*/true);
     return;
   }
   fail(group, state,
@@ -458,9 +353,7 @@ void Applier::complete_proposals(const GroupState& state, std::span<const Comman
     while (command < commands.size() && commands[command].index < position.index) {
       ++command;
     }
-    if (contains(state.skipped, {position})) {
-      due.front().callback(failed_at(position, "an operator has skipped the command"), nullptr);
-    } else if (command == commands.size() || commands[command].index != position.index) {
+    if (command == commands.size() || commands[command].index != position.index) {
       due.front().callback(done_at(position), state.open_machine.machine.get());
     } else if (Result<std::string>& result = results[command]; result) {
       due.front().callback(done_at(position, std::move(*result)), state.open_machine.machine.get());
@@ -505,7 +398,6 @@ void Applier::restore_snapshot(GroupId group, GroupState& state, const SnapshotM
   }
   finish_({group, DeleteOlderSnapshots{snapshot.last}});
   state.open_machine.at = snapshot;
-  set_skipped(state, skipped_commands(state.open_machine.at));
   state.open_machine.bytes_since_snapshot = 0;
   driver_.post(CoreEvent{group, Applied{state.open_machine.at.last.index}});
 }
@@ -714,9 +606,9 @@ Result<void> Applier::begin_snapshot(GroupId group, GroupState& state) {
   return {};
 }
 
-void Applier::fail(GroupId group, GroupState& state, const std::string& why, CommandId command) {
+void Applier::fail(GroupId group, GroupState& state, const std::string& why, bool is_at_command) {
   state.failure = why;
-  driver_.post(MachineFailed{group, why, {}, command});
+  driver_.post(MachineFailed{group, why, {}, is_at_command});
 }
 
 void Applier::report_work(MachineWork what, Instant since) {

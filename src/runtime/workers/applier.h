@@ -28,7 +28,6 @@
 #include "runtime/workers/actor_tasks.h"
 #include "runtime/workers/applier_queue.h"
 #include "wal/snapshot_store.h"
-#include "wal/wal.h"
 
 namespace quorate {
 
@@ -50,13 +49,6 @@ class Applier {
   void add_group(GroupId group, OpenMachine open_machine);
   // Sets the function that passes a begun snapshot to the snapshotter.
   void set_snapshotter(std::function<void(SnapshotterTask)> finish) { finish_ = std::move(finish); }
-  // Sets the function that opens a new instance of a state machine, and the log with the entries
-  // that this instance has to apply again.
-  using Reopen = std::function<Result<OpenMachine>(GroupId)>;
-  void set_recovery(wal::Wal& log, Reopen reopen) {
-    log_ = &log;
-    reopen_ = std::move(reopen);
-  }
   void put(ApplierTask task) { enqueue({&task, 1}); }
   // Adds all tasks, and empties `tasks`.
   void put_all(std::vector<ApplierTask>& tasks);
@@ -95,9 +87,6 @@ class Applier {
     std::optional<LogPosition> snapshot;   // the newest snapshot that was taken since the start
     std::vector<Done> snapshot_callbacks;  // called when the current snapshot has ended
     std::string failure;                   // why the state machine has failed, or empty
-    Index delivered;                       // the last entry that the applier has received
-    std::vector<CommandId> skipped;        // the commands that the state machine does not receive
-    bool is_outdated = false;  // the state machine has received a skipped command: replace it
   };
 
   void enqueue(std::span<ApplierTask> tasks);
@@ -107,14 +96,8 @@ class Applier {
   void handle(ApplierTask& task, GroupState& state);
   static void continue_on(ActorPool& pool, GroupState& state, std::function<void()> step);
   static bool is_in_use(const GroupState& state);
-  void replace_if_outdated(GroupId group, GroupState& state);
   void remove_group(GroupId group);
-  void begin(GroupState& state, OpenMachine open_machine);
   void on_apply_batch(GroupId group, GroupState& state, ApplyBatch& batch);
-  void on_skip_commands(GroupId group, GroupState& state, SkipCommands& skip);
-  static void set_skipped(GroupState& state, std::vector<CommandId> commands);
-  void replace_machine(GroupId group, GroupState& state);
-  void replay(GroupId group, GroupState& state);
   void on_restore_snapshot(GroupId group, GroupState& state, RestoreSnapshot& restore);
   void restore_snapshot(GroupId group, GroupState& state, const SnapshotMeta& snapshot);
   void on_run_query(GroupId group, GroupState& state, RunQuery& query);
@@ -138,7 +121,7 @@ class Applier {
   void begin_flush(GroupId group, GroupState& state, Index reaching, const Done& done);
   void flush(GroupId group, GroupState& state, Index reaching);
   Result<void> begin_snapshot(GroupId group, GroupState& state);
-  void fail(GroupId group, GroupState& state, const std::string& why, CommandId command = {});
+  void fail(GroupId group, GroupState& state, const std::string& why, bool is_at_command = false);
   void report_work(MachineWork what, Instant since);
 
   env::Env& env_;
@@ -148,13 +131,11 @@ class Applier {
   DriverMailbox& driver_;
   RuntimeObserver* observer_;
   std::function<void(SnapshotterTask)> finish_;
-  wal::Wal* log_ = nullptr;
-  Reopen reopen_;
   ApplierQueue queue_;
   Mutex mutex_;
   std::unordered_map<GroupId, GroupState> groups_ QUORATE_GUARDED_BY(mutex_);
   ActorPool appliers_;
-  ActorPool restorers_;  // restore and reopen state machines
+  ActorPool restorers_;  // restore state machines
   // Flush and destroy state machines. A flush delays a healthy group, so it must not wait for the
   // restores of others.
   ActorPool flushers_;

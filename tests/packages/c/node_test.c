@@ -424,8 +424,6 @@ static void test_a_machine_that_fails_ends_its_group_alone(void) {
 
   CHECK_REFUSED(quorate_node_propose(c.nodes[0], 1, "fail", 4, NULL, &error), QUORATE_UNKNOWN,
                 "apply() returned 3: no such number");
-  CHECK(quorate_node_skip_failed_command(c.nodes[0], 1, error.index, &error) == QUORATE_OK);
-  check_total(c.nodes[0], "1");
   quorate_status status = QUORATE_NO_EFFECT;
   quorate_outcome* answer = NULL;
   while (has_no_effect(status)) {

@@ -432,7 +432,7 @@ void counts_once_on_disk() {
 
 void run() {
   counts_once_on_disk();
-  const auto counter = machine();
+  const auto counter = std::make_unique<CounterWithSessions>();
   const auto propose = [&](const std::string& bytes) {
     std::vector<Result<std::string>> results;
     const std::vector<Command> batch = {{Index{1}, Term{1}, bytes}};
@@ -442,7 +442,7 @@ void run() {
   const auto total = count_once(propose);
   expect(total.has_value() && total.value() == "1", total ? total.value() : total.error().message);
   auto session = Session::from_result(propose(Session::open_command(100)));
-  const PendingCommand kept = prepare(session.value(), "5");
+  const PendingCommand kept = prepare(session.value(), "apple");
   propose(kept.command.bytes);
   const auto later = resend(kept, propose);
   expect(later.has_value() && later.value() == "6", later ? later.value() : later.error().message);
@@ -481,7 +481,10 @@ void run() {
   sets_certificates();
   Cluster cluster{"operate"};
   expect(cluster.group().propose("5").get());
-  expect(!skip_command(cluster.group(), Index{1}), "no command has failed");
+  const auto number = typed_machine<Number>();
+  const std::string fatal = encode_command<Number>(Divide{0});
+  std::vector<Result<std::string>> results;
+  expect(number->apply({{{Index{1}, Term{1}, fatal}}}, "", results) && !results.at(0));
   // The other two nodes may have committed the command without the one that remains.
   cluster.group_led_by(2, 3);
   cluster.nodes.clear();

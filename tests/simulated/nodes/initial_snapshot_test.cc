@@ -149,14 +149,15 @@ TEST(InitialSnapshot, ARepairTakesNoSnapshotOfAMemberWithOtherData) {
 TEST(InitialSnapshot, ABackupOfAFollowerHasAllAcknowledgedCommandsAndStartsANewGroup) {
   ImportingCluster cluster{{"a", "a", "a"}};
   const Group group = cluster.nodes.group(kNode1);
-  ASSERT_TRUE(cluster.nodes.await(group.pause()).done());
   if (cluster.nodes.leader() == kNode1) {
     ASSERT_TRUE(cluster.nodes.await(group.transfer(kNode2)).done());
+    cluster.nodes.world.run_for(1s);
   }
+  const auto unblocked = cluster.nodes.block_machine(kNode1);
   ASSERT_TRUE(cluster.nodes.append("b").done());
   const auto backup = group.backup("/backup");
   cluster.nodes.world.run_for(1s);
-  ASSERT_TRUE(cluster.nodes.await(group.resume()).done());
+  unblocked->notify();
   ASSERT_TRUE(cluster.nodes.await(backup).done());
   EXPECT_THAT(cluster.nodes.await(group.backup("/backup")).detail, HasSubstr("does not exist yet"));
   cluster.restart(kNode1);

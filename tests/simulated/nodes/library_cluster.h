@@ -89,6 +89,16 @@ class LibraryCluster {
       group(id).read_until(check, options);
     });
   }
+  // Blocks the state machine in a query, until the returned notification is notified.
+  auto block_machine(NodeId id) const {
+    auto unblocked = envs.at(id)->make_notification();
+    const auto block = [unblocked](const StateMachine& /*machine*/) {
+      unblocked->wait();
+      return true;
+    };
+    static_cast<void>(group(id).read(block, ReadKind::kLocal));
+    return unblocked;
+  }
   Outcome transfer_to_best_successor(NodeId from) {
     return await(Future<Outcome>::of([&](const Done& done) {
       node(from).with_runtime(

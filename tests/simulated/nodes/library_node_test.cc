@@ -67,21 +67,13 @@ TEST(LibraryNodes, AWaitEndsAtItsDeadlineByCancellationOrWithoutAMajority) {
   EXPECT_EQ(cluster.await(cut_off).fate, Fate::kRefused);
 }
 
-TEST(LibraryNodes, AStalledLeaderHandsOverButAPausedOneDoesNot) {
+TEST(LibraryNodes, AStalledLeaderHandsOver) {
   LibraryCluster cluster{8};
   const NodeId first = cluster.leader();
   const Group group = cluster.group(first);
   const Bytes command = Registers::command(sim::Act::kAppend, "k", "a");
-  ASSERT_TRUE(cluster.await(group.pause()).done());
-  const auto paused = group.propose(command.text());
-  cluster.world.run_for(20s);
-  EXPECT_EQ(cluster.leader(), first);
-  ASSERT_TRUE(cluster.await(group.resume()).done());
-  ASSERT_TRUE(cluster.await(paused).done());
-
-  const auto unblocked = cluster.envs.at(first)->make_notification();
-  group.read(ReadKind::kLocal,
-             [unblocked](const Outcome&, const StateMachine*) { unblocked->wait(); });
+  cluster.world.run_for(1s);
+  const auto unblocked = cluster.block_machine(first);
   const auto stalled = group.propose(command.text());
   cluster.world.run_for(4s);
   EXPECT_EQ(cluster.leader(), first);
@@ -236,9 +228,6 @@ class OnSimulatedDisk final : public StateMachine, public detail::TimedMachine {
   std::optional<Timestamp> next_timer() const override {
     return detail::timers_of(*inner_).next_timer();
   }
-  std::uint64_t failed_timer() const override { return detail::timers_of(*inner_).failed_timer(); }
-  void skip_timer(std::uint64_t number) override { detail::timers_of(*inner_).skip_timer(number); }
-  const StateMachine& query_target() const override { return *inner_; }
 
  private:
   std::unique_ptr<MemoryMachine> inner_;
@@ -447,31 +436,6 @@ TEST_F(TypedNodes, AnOldCommandCannotStartATimerWithANewCommand) {
   EXPECT_THAT(status(3).trouble, HasSubstr("DoubleNow, which needs version 2"));
   restart(3, 1);
   EXPECT_EQ(add_one(3), 1);
-}
-
-TEST_F(TypedNodes, SkippingFailedTimersKeepsTheEntryThatTriggeredThem) {
-  propose(1, BreakLater{});
-  ASSERT_TRUE(cluster_.await(group(1).snapshot()).done());
-  propose(1, BreakLater{});
-  machine(3).kill();
-  const auto now = [](const detail::TypedMachineBase& typed) { return typed.now(); };
-  const Timestamp later = *cluster_.await(group(1).read(now)) + 2h;
-  const Outcome trigger =
-      cluster_.await(group(1).propose(encode_command<OldTally>(AddOne{}, later)));
-  for (int timer = 0; timer < 2; ++timer) {
-    settle();
-    EXPECT_THAT(status(2).trouble, HasSubstr("This skips only the timer"));
-    cluster_.await(cluster_.group(status(2).leader).skip_failed_command(trigger.position.index));
-  }
-  settle();
-  const Index last = status(1).last;
-  settle();
-  EXPECT_EQ(status(1).last, last) << "no timer is left for which the leader appends entries";
-  EXPECT_EQ(add_one(1), 2);
-  restart(3, 1);
-  EXPECT_EQ(add_one(3), 3);
-  restart(1, 1);
-  EXPECT_EQ(add_one(1), 4);
 }
 
 }  // namespace

@@ -213,13 +213,6 @@ TEST_F(NodeLogBudget, TheFewEntriesOfAnIdleGroupAreCopiedWithoutASnapshot) {
   expect_budget_and_recovery();
 }
 
-TEST_F(NodeLogBudget, APausedGroupKeepsOnlyItsOwnEntries) {
-  create_groups();
-  node(2).set_paused(kGroup, true, [](const Outcome&) {});
-  write_rounds(kManyRounds);
-  expect_budget_and_recovery();
-}
-
 TEST_F(NodeLogBudget, AFailedGroupKeepsOnlyItsOwnEntries) {
   create_groups();
   failing_commands_.emplace(kLast, kGroup);
@@ -238,7 +231,7 @@ TEST_F(NodeLogBudget, AGroupWhoseSnapshotsFailKeepsOnlyItsOwnEntries) {
 // Most entries of the log belong to the stuck group, but few of its bytes.
 TEST_F(NodeLogBudget, AStuckGroupWithManySmallEntriesKeepsOnlyItsOwnEntries) {
   create_groups();
-  node(2).set_paused(kGroup, true, [](const Outcome&) {});
+  failing_commands_.emplace(kLast, kGroup);
   Answer last;
   for (int i = 0; i < 2000; ++i) {
     last = propose(1, simenv::Registers::command(sim::Act::kPut, "k", ""));

@@ -237,8 +237,6 @@ TEST_F(ManyGroups, Scenario38QuiescentGroupsElectNewLeadersSoonAfterANodeIsLost)
 
 class NodesWithAFailingCommand : public NodeScenarios {
  protected:
-  NodesWithAFailingCommand() : NodeScenarios(with_small_appends()) {}
-
   // Throws when it receives a put to the key `poison`, unless its program was corrected.
   class Fragile final : public simenv::Registers {
    public:
@@ -265,22 +263,11 @@ class NodesWithAFailingCommand : public NodeScenarios {
     return std::make_unique<Fragile>(env.files(), std::move(persistence), corrected_);
   }
 
-  // Proposes the command, and returns its outcome, which is unknown. Many small appends are needed
-  // to replicate the log between this command and the decision to skip it.
+  // Proposes the command, and returns its outcome, which is unknown.
   Outcome propose_poison() {
-    const std::size_t first = leader();
-    const Answer failed = put(first, "poison", "executed");
-    for (int i = 0; i < 20; ++i) {
-      put(first, "b", std::string(500, 'b'));
-    }
+    const Answer failed = put(leader(), "poison", "executed");
     EXPECT_EQ(fate_of(failed), Fate::kUnknown);
     return failed->value_or(Outcome{});
-  }
-  Fate skip(Index index) {
-    const auto answer = std::make_shared<std::optional<Outcome>>();
-    node(leader()).skip_failed_command(kGroup, index,
-                                       [answer](const Outcome& outcome) { *answer = outcome; });
-    return fate_of(answer);
   }
   void restart_corrected(std::size_t i) {
     corrected_ = true;
@@ -288,31 +275,8 @@ class NodesWithAFailingCommand : public NodeScenarios {
     start(i);
     corrected_ = false;
   }
-  std::size_t add_learner() {
-    const std::size_t added = add_newcomer();
-    const auto answer = std::make_shared<std::optional<Outcome>>();
-    const auto with_learner = [added](const Configuration& now) -> Result<Configuration> {
-      Members members = Members::decode(now.context).value();
-      members.set(location(added));
-      Configuration target = now;
-      target.learners = {NodeId{added + 1}};
-      target.context = members.encode();
-      return target;
-    };
-    node(leader()).change(kGroup, with_learner,
-                          [answer](const Outcome& outcome) { *answer = outcome; });
-    EXPECT_EQ(fate_of(answer), Fate::kDone);
-    return added;
-  }
 
   bool corrected_ = false;  // whether nodes that start now run the corrected program
-
- private:
-  static Options with_small_appends() {
-    Options core;
-    core.max_append_bytes = 1000;
-    return core;
-  }
 };
 
 TEST_F(NodesWithAFailingCommand, TheGroupKeepsALeaderWhoseErrorsNameTheCommandAndTheRemedy) {
@@ -324,48 +288,26 @@ TEST_F(NodesWithAFailingCommand, TheGroupKeepsALeaderWhoseErrorsNameTheCommandAn
   const Answer later = put(first, "a", "2");
   EXPECT_EQ(fate_of(later), Fate::kRefused);
   for (const std::string& part : {"entry " + describe(failed.position), std::string{"group 1"},
-                                  std::string{"it is poisonous"}, std::string{"restart it"},
-                                  std::string{"Group::skip_failed_command()"}}) {
+                                  std::string{"it is poisonous"}, std::string{"restart it"}}) {
     EXPECT_THAT((*later)->detail, ::testing::HasSubstr(part));
   }
-  EXPECT_EQ(skip(failed.position.index.next()), Fate::kRefused) << "this command has not failed";
   for (int checks = 0; checks < 100; ++checks) {
     world.run_for(100ms);
     ASSERT_EQ(leader(), first);
   }
 }
 
-TEST_F(NodesWithAFailingCommand, AfterItsSkipAllMembersContinueWithoutIt) {
+TEST_F(NodesWithAFailingCommand, ACorrectedProgramContinuesWithoutALoss) {
   put_until_done("a", "1");
-  const std::size_t away = other_than(leader());
-  machine(away).crash(Survival::kNone);
-  const Outcome failed = propose_poison();
-  EXPECT_EQ(skip(failed.position.index), Fate::kDone);
-  put_until_done("a", "2");
-  corrected_ = true;
-  start(away);
-  const std::size_t added = add_learner();
-  for (int life = 0; life < 2; ++life) {
-    for (const std::size_t i : {std::size_t{0}, std::size_t{1}, std::size_t{2}, added}) {
-      EXPECT_EQ(get(i, "a"), "2") << i;
-      EXPECT_EQ(get(i, "b"), std::string(500, 'b')) << i;
-      EXPECT_EQ(get(i, "poison"), "") << i;
-    }
-    power_cut(Survival::kNone);
+  propose_poison();
+  for (std::size_t i = 0; i < kCount; ++i) {
+    restart_corrected(i);
+    world.run_for(2s);
   }
-}
-
-TEST_F(NodesWithAFailingCommand, AMemberThatHasExecutedASkippedCommandForgetsIt) {
-  put_until_done("a", "1");
-  const Outcome failed = propose_poison();
-  world.run_for(2s);  // until the leader has asked all others to take over
-  const std::size_t ahead = other_than(leader());
-  restart_corrected(ahead);
-  ASSERT_TRUE(world.run_until([&] { return get(ahead, "poison", ReadKind::kLocal) == "executed"; },
-                              kWaitTimeout));
-  EXPECT_EQ(skip(failed.position.index), Fate::kDone);
-  EXPECT_EQ(get(ahead, "poison"), "");
-  EXPECT_EQ(get(ahead, "a"), "1");
+  put_until_done("b", "2");
+  for (std::size_t i = 0; i < kCount; ++i) {
+    EXPECT_EQ(get(i, "a") + get(i, "b") + get(i, "poison"), "12executed") << i;
+  }
 }
 
 TEST_F(NodesWithAFailingCommand, ALeaderThatAloneFailsHandsItsLeadershipOver) {

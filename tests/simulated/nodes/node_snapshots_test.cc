@@ -150,21 +150,6 @@ TEST_F(NodeSnapshots, TheObserverSlowsTheTransferToEachPeerDownSeparately) {
   EXPECT_EQ(get(added, "k7", ReadKind::kLocal), std::string(300, 'b'));
 }
 
-TEST_F(NodeSnapshots, APausedStateMachineReceivesASnapshotAndLaterCommandsWhenItResumes) {
-  const auto [first, behind] = leave_follower_behind(10);
-  start(behind);
-  node(behind).set_paused(kGroup, true, [](const Outcome&) {});
-  machine(third(first, behind)).crash(Survival::kNone);
-  put_until_done("later", "c");  // the paused node is needed for the majority
-  const Found linearizable = read(behind, "later");
-  world.run_for(1s);
-  EXPECT_EQ(*linearizable, std::nullopt);
-  EXPECT_EQ(get(behind, "k7", ReadKind::kLocal), "");
-  node(behind).set_paused(kGroup, false, [](const Outcome&) {});
-  EXPECT_EQ(get(behind, "k7"), std::string(300, 'b'));
-  EXPECT_EQ(*linearizable, "c");
-}
-
 // After each interruption of an installation, the follower must have the old or the new state, and
 // reach the new one in the end.
 TEST_F(NodeSnapshots, Scenario14AFollowerCanCrashAtAnyOperationOfAnInstallation) {
