@@ -24,7 +24,7 @@ struct NodeEvent {
   enum class Kind : std::uint8_t {
     kRole,               // the role of this node changed, see `role` and `term`
     kLeader,             // `node` leads the group now, or no leader is known
-    kSnapshotMade,       // a snapshot was written, so older entries may be deleted
+    kSnapshotMade,       // a snapshot was written
     kSnapshotInstalled,  // a snapshot from the leader replaced this node's log
     kRemoved,            // this node was removed from the group
     // This node takes no part in the group, and serves no reads. If it can repair its log, the

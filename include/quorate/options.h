@@ -234,10 +234,12 @@ struct NodeOptions {
   // The memory for the newest entries of all groups together. The groups that have been idle
   // longest lose their entries first. One group keeps at most 8 MiB of committed entries.
   std::uint64_t cache_bytes = std::uint64_t{32} << 20U;
-  // The disk space for the log of all groups together. At three quarters of it, the groups with the
-  // oldest entries take snapshots or flush. The log never deletes entries that a recovery needs, so
-  // it can exceed this size (docs/library/operate.md). It has room for at least four segments. 0
-  // stands for four times the largest `snapshot_after_bytes`, but at least 256 MiB.
+  // The disk space for the log of all groups together. A member that returns needs no snapshot if
+  // the writes that it has missed fit into three quarters of it. The groups with older entries take
+  // snapshots or flush, and then delete these entries. The log never deletes entries that a
+  // recovery needs, so it can exceed this size (docs/library/operate.md). It has room for at least
+  // four segments. 0 stands for four times the largest `snapshot_after_bytes`, but at least 256
+  // MiB.
   std::uint64_t log_bytes = 0;
   // The size of the files that contain the log. At most 1 GiB.
   std::uint32_t segment_bytes = std::uint32_t{16} << 20U;

@@ -646,10 +646,14 @@ RuntimeOptions runtime_options_of(const ServeOptions& options, const ServerConfi
   if (free && *free < runtime.log.segment_bytes) {
     runtime.log.spare_segments = 0;
   }
-  if (free) {  // the log must not occupy most of a small disk
-    runtime.log.segment_bytes = segment_bytes_for(*free);
-    runtime.snapshots.after_bytes = runtime.log.segment_bytes;
-    runtime.snapshots.flush_after_bytes = runtime.log.segment_bytes;
+  if (free) {
+    constexpr std::uint64_t kMinSegments = 8;
+    const std::uint64_t log_bytes = log_bytes_for(*free, options.memory_budget);
+    runtime.log.segment_bytes = static_cast<std::uint32_t>(
+        std::min<std::uint64_t>(log_bytes / kMinSegments, runtime.log.segment_bytes));
+    runtime.log.max_segments = static_cast<std::uint32_t>(log_bytes / runtime.log.segment_bytes);
+    runtime.snapshots.after_bytes = snapshot_interval_for(*free);
+    runtime.snapshots.flush_after_bytes = runtime.snapshots.after_bytes;
   }
   if (!keeps_snapshots(options)) {
     runtime.snapshots.after_bytes = 0;

@@ -21,9 +21,13 @@ std::uint64_t excess(std::uint64_t value, std::uint64_t over) {
 
 }  // namespace
 
-std::uint32_t segment_bytes_for(std::uint64_t free) {
-  return static_cast<std::uint32_t>(
-      std::clamp(std::bit_floor(free / 64), 4 * kMebibyte, 64 * kMebibyte));
+std::uint64_t snapshot_interval_for(std::uint64_t free) {
+  return std::clamp(std::bit_floor(free / 64), 4 * kMebibyte, 64 * kMebibyte);
+}
+
+std::uint64_t log_bytes_for(std::uint64_t free, std::uint64_t memory) {
+  return std::clamp(std::bit_floor(std::min(free / 8, memory / 4)), 32 * kMebibyte,
+                    1024 * kMebibyte);
 }
 
 std::uint64_t disk_limit(const DiskSpace& disk, std::uint64_t used) {

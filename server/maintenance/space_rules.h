@@ -15,8 +15,13 @@ struct DiskSpace {
   std::uint64_t reserve = 0;  // for the growth of the log, and for the store's write buffers
 };
 
-// Returns the size of the log's segments for a disk with this much free space.
-std::uint32_t segment_bytes_for(std::uint64_t free);
+// Returns the size of the commands between two snapshots, for a disk with this much free space.
+std::uint64_t snapshot_interval_for(std::uint64_t free);
+
+// Returns the budget of the log. It also depends on the memory budget, because the index of a log
+// with tiny entries needs half as much memory as the log needs disk space.
+std::uint64_t log_bytes_for(std::uint64_t free, std::uint64_t memory);
+
 // Returns the logical size up to which a store of `used` bytes may grow. At this size, the disk
 // still has room for the reserve and for a second copy of the store, which a rewrite of the files
 // or a received snapshot needs. Never returns 0, because a quota of 0 means no limit.

@@ -195,8 +195,8 @@ Result<void> Member::open() {
   }
   RuntimeOptions runtime = runtime_options_of(options_, config_, env_.files());
   host_.adjust(runtime);
-  // The log can grow by about four segments and by the entries that it keeps for slow members. The
-  // store buffers about the size of one segment, because each snapshot flushes it.
+  // The log can exceed its budget while a snapshot is written or sent, and the store buffers about
+  // the size of one segment.
   disk_reserve_ = std::uint64_t{5} * runtime.log.segment_bytes + runtime.core.log_window_bytes;
   make_backend(runtime.deadline, *trace);
   const auto repairs = read_repair_history(env_.files(), config_);

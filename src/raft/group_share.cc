@@ -48,7 +48,7 @@ bool GroupShare::can_evict_entries() const {
 }
 
 void GroupShare::compact_through(Index last) {
-  core_.unwanted_through = last;
+  core_.unwanted_through = std::max(core_.unwanted_through, last);
   if (!core_.stopped) {
     compact_unwanted_entries(core_);
   }

@@ -10,15 +10,17 @@ namespace {
 
 // Returns the index up to which the log can be compacted after a snapshot. Three kinds of entries
 // remain:
-//   - Options::compaction_tail entries for peers that lag a little, if they are still in memory,
-//     and the node does not need their disk space.
+//   - The tail for peers that lag, unless the node needs its disk space. A limited tail has
+//     Options::compaction_tail entries, and only those that are still in memory.
 //   - The entries after a snapshot that a peer is receiving. Otherwise the peer would need another
 //     snapshot when it has installed this one, and so on (scenario 15).
 //   - The entries that a peer lacks after it has installed a snapshot, as long as it catches up.
 Index compaction_point(Core& core, Index snapshot) {
   const std::uint64_t tail = core.options.compaction_tail;
   Index point = snapshot.value() > tail ? snapshot - tail : Index{};
-  point = std::min(snapshot, std::max(point, core.log.window_first().previous()));
+  if (tail != kUnlimitedTail) {
+    point = std::min(snapshot, std::max(point, core.log.window_first().previous()));
+  }
   point = std::max(point, std::min(snapshot, core.unwanted_through));
   if (Leader* leader = core.leader()) {
     for (Progress& peer : leader->peers) {

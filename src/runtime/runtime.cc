@@ -344,6 +344,7 @@ Result<LogPosition> Runtime::copy_snapshot(GroupId group, Index reaching, const 
 }
 
 void Runtime::delete_spare_segments() {
+  parts_->inbox.post(DiskSpaceNeeded{});
   if (const auto deleted = parts_->storage.wal->delete_spares(); !deleted) {
     log_note(parts_->observer, "an unused segment stays on the disk",
              {{"error", deleted.error().message}});

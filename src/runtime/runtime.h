@@ -100,7 +100,8 @@ class Runtime final : public PeerRequests {
   // Returns GroupStatus::available_version. Requires: the caller is a callback that has just
   // received the status of this group.
   [[nodiscard]] std::uint32_t available_version(GroupId group) const;
-  // Deletes the unused segments of the log. Called when a state machine needs their disk space.
+  // Deletes the unused segments of the log, and compacts the entries that only absent members could
+  // need. Called when a state machine needs their disk space.
   void delete_spare_segments();
   // Hands leadership over if possible, stops all groups, and completes all requests.
   void stop(std::function<void()> done);

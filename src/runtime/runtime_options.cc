@@ -9,6 +9,7 @@ Options core_options() {
   core.batch_delay = std::chrono::milliseconds{2};
   core.snapshot_timeout = std::chrono::hours{24};
   core.log_window_bytes = core.max_inflight_bytes;  // so that lost appends can be sent again
+  core.compaction_tail = raft::kUnlimitedTail;
   return core;
 }
 

@@ -23,7 +23,8 @@ namespace quorate {
 
 // Returns the default options of the core, with these changes. Small appends are delayed briefly,
 // because each message wakes the peer. Lost appends can be sent again from memory. Snapshots have
-// practically no timeout, because the disk reader reports lost transfers.
+// practically no timeout, because the disk reader reports lost transfers. Entries stay in the
+// log until its budget needs their space (log_budget.h).
 Options core_options();
 
 // Returns `core`, overridden by the fields that are set in `group`.

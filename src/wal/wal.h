@@ -205,6 +205,8 @@ class Wal {
   // needs_maintenance() returns whether there is such work, and no other thread is doing it.
   [[nodiscard]] bool needs_maintenance() const;
   Result<void> maintain();
+  // Returns whether maintain() would free disk space.
+  [[nodiscard]] bool has_retired_segments() const;
   // Deletes the unused segments, because another program needs their disk space.
   Result<void> delete_spares();
 

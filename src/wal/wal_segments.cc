@@ -207,6 +207,11 @@ bool Wal::needs_maintenance() const {
   return !maintaining_ && (can_recycle || spares_.empty());
 }
 
+bool Wal::has_retired_segments() const {
+  const MutexLock lock{mutex_};
+  return !retired_.empty() && retired_.front()->readers == 0;
+}
+
 Result<void> Wal::maintain() {
   if (!begin_maintenance()) {
     return {};

@@ -16,6 +16,9 @@ namespace quorate::raft {
 // Terms and indexes must be smaller than this, so that sums of them do not overflow.
 inline constexpr std::uint64_t kEndOfCounts = std::uint64_t{1} << 62U;
 
+// See Options::compaction_tail. Only a node can use this value.
+inline constexpr std::uint64_t kUnlimitedTail = UINT64_MAX;
+
 // The defaults suit members in one data center.
 struct QUORATE_API Options {
   NodeId id;  // the id of this member
@@ -83,6 +86,7 @@ struct QUORATE_API Options {
   // The limit for reads that are not answered yet. Further reads are refused as Refusal::kBusy.
   std::uint64_t max_pending_reads = 65536;
   // The number of entries that remain in the log after a snapshot, for peers that lag a little.
+  // With kUnlimitedTail, all entries remain until the node needs their disk space.
   std::uint64_t compaction_tail = 1000;
   // Sends the snapshot to a peer without entries, even if the log still begins at index 1. The peer
   // then also receives data that the state machine had before the first entry.

@@ -22,6 +22,16 @@ void LogBudget::on_old_entries_found(OldEntriesFound& found) {
   request_snapshots();
 }
 
+void LogBudget::on_disk_space_needed() {
+  for (Replica* replica : groups_.all()) {
+    const BasicStatus at = replica->raft().basic_status();
+    if (!replica->poisoned() && at.base < at.snapshot) {
+      replica->share().compact_through(at.snapshot);
+      groups_.schedule(*replica);
+    }
+  }
+}
+
 void LogBudget::request_snapshots() {
   while (!waiting_.empty() && recent_.size() < context_.limits.budgets.log_snapshots) {
     request_snapshot(waiting_.back());

@@ -1,4 +1,5 @@
 // LogBudget: makes the groups give up the oldest segments of the log before it exceeds its budget.
+// Until then, all entries stay, so that a member that was absent needs no snapshot.
 //
 // Each group with entries in these segments compacts them as far as its snapshot permits. If it has
 // many more entries, it also takes a snapshot or flushes its state machine. The budget itself never
@@ -23,6 +24,8 @@ class LogBudget {
       : context_(context), turn_(turn), groups_(groups), gate_(gate) {}
 
   void on_old_entries_found(OldEntriesFound& found);
+  // Compacts all entries that a snapshot covers, because the disk is almost full.
+  void on_disk_space_needed();
 
  private:
   void request_snapshots();

@@ -112,6 +112,7 @@ void RaftDriver::run_task(DriverTask& task) {
                         [&](CreateReplica& it) { lifecycle_.on_create_replica(it); },
                         [&](DiskStatus& it) { on_disk_status(it); },
                         [&](OldEntriesFound& it) { log_budget_.on_old_entries_found(it); },
+                        [&](DiskSpaceNeeded&) { log_budget_.on_disk_space_needed(); },
                         [&](MachineFailed& it) { on_machine_failed(it); },
                         [&](ApplierBlocked& it) { hand_over(groups_.find(it.group)); },
                         [&](FenceReplica& it) { repairs_.on_fence_replica(it); },

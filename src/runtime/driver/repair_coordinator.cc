@@ -124,6 +124,10 @@ void RepairCoordinator::on_corrupt_entry_found(CorruptEntryFound& task) {
   if (replica != nullptr && !replica->poisoned()) {
     repairs_.fetch(task.lost, replica->raft().configuration());
     auto entry = replica->raft().entry_at(task.lost.position.index);
+    if (!entry) {  // a snapshot ends the repair, too, even if no other member has the entry
+      replica->share().compact_through(task.lost.position.index);
+      groups_.schedule(*replica);
+    }
     log_note(context_.observer, task.lost.group, "a corrupt entry is written again",
              {{"source", entry ? "memory" : "other members"}, {"error", wal::describe(task.lost)}});
     if (entry) {

@@ -139,6 +139,8 @@ struct DiskStatus {
 struct OldEntriesFound {
   std::vector<wal::OldEntries> groups;
 };
+// Reports that the disk has no room for the next segment of the log, or for a state machine.
+struct DiskSpaceNeeded {};
 // Reports that the state machine of a group has failed. The replica then stops, with two
 // exceptions: it continues if a command has caused the failure, or if another member may still have
 // an entry that the state machine needs.
@@ -198,7 +200,7 @@ using DriverTask =
                  PeerResponseTask, CallFunction, CoreEvent, AddReplica, CreateReplica, DiskStatus,
                  MachineFailed, ApplierBlocked, FenceReplica, CorruptEntryFound,
                  CorruptSnapshotFound, RepairCompleted, AnswerMissingEntry, SendToPeer, StopDriver,
-                 RemoveGroupTask, SetCommandTimer, OldEntriesFound>;
+                 RemoveGroupTask, SetCommandTimer, OldEntriesFound, DiskSpaceNeeded>;
 
 // ---- Tasks of the log writer
 

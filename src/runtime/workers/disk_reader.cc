@@ -519,12 +519,14 @@ void DiskReader::on_restart_replica(const DiskReaderTask& task, RestartReplica& 
 }
 
 void DiskReader::on_maintain_log(const DiskReaderTask& /*task*/, MaintainLog& /*maintain*/) {
-  if (env_.now() < next_maintenance_) {
+  if (env_.now() < next_maintenance_ && !wal_.has_retired_segments()) {
     return;
   }
+  next_maintenance_ = {};
   const auto maintained = wal_.maintain();
   if (!maintained && maintained.error().code == ErrorCode::kExhausted) {
-    // A full disk is not reported here, because the log writer reports it.
+    // Only the log writer reports a full disk to the user.
+    driver_.post(DiskSpaceNeeded{});
     next_maintenance_ = env_.now() + kFullDiskRetry;
   } else if (!maintained) {
     log_note(observer_, "the maintenance of the log has failed",
