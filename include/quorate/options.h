@@ -30,7 +30,7 @@ struct Member {
   // members can read it in GroupStatus::members. Group::change() replaces it.
   std::string data = {};
   // The group prefers a leader with a high priority: the leader transfers the leadership to a voter
-  // with a higher priority as soon as this voter has caught up.
+  // with a higher priority as soon as this voter has applied the log.
   std::int32_t priority = 0;
   // A witness votes and acknowledges entries, but stores no commands, has no state machine, and
   // never leads (docs/library/membership.md). A node becomes a witness if this field is set in its

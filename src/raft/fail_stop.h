@@ -58,6 +58,9 @@ class FailStopRaft {
   Result<void> step(Instant now, Event event, Output& output);
   void collect(Instant now, Output& output);
   void set_witnesses(std::vector<NodeId> witnesses) { raft_.set_witnesses(std::move(witnesses)); }
+  void set_applied_by(NodeId peer, std::optional<Index> applied) {
+    raft_.set_applied_by(peer, applied);
+  }
   Result<void> set_durations(const Options& options) { return raft_.set_durations(options); }
   // Requires: the member is not poisoned.
   [[nodiscard]] GroupShare share() { return GroupShare{raft_}; }

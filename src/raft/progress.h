@@ -46,6 +46,9 @@ class Progress {
   [[nodiscard]] ProgressState pace() const { return pace_; }
   [[nodiscard]] Index match() const { return match_; }
   [[nodiscard]] Index next() const { return next_; }
+  // See Raft::set_applied_by().
+  [[nodiscard]] std::optional<Index> applied() const { return applied_; }
+  void set_applied(std::optional<Index> applied) { applied_ = applied; }
   [[nodiscard]] std::size_t inflight() const { return inflight_.size(); }
   [[nodiscard]] bool idle() const {
     return pace_ == ProgressState::kReplicate && inflight_.empty() && !reading_;
@@ -225,6 +228,7 @@ class Progress {
   // For a peer that has received a snapshot and is catching up: the number of entries that it
   // lacked at the last compaction. Otherwise 0.
   std::uint64_t lacked_ = 0;
+  std::optional<Index> applied_ = Index{};
 };
 
 }  // namespace quorate::raft

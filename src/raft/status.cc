@@ -128,7 +128,7 @@ Status Raft::status() const {
   if (const Leader* leader = core.leader()) {
     for (const Progress& peer : leader->peers) {
       status.peers.push_back({peer.id(), peer.pace(), peer.match(), peer.next(), peer.inflight(),
-                              core.configuration().is_voter(peer.id())});
+                              core.configuration().is_voter(peer.id()), peer.applied()});
     }
     for (std::size_t i = 0; i < leader->reads.size(); ++i) {
       status.pending_reads += leader->reads[i].removed_node == kNoNode ? 1 : 0;

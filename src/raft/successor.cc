@@ -1,6 +1,5 @@
 #include "raft/successor.h"
 
-#include <algorithm>
 #include <tuple>
 
 namespace quorate::raft {
@@ -12,10 +11,10 @@ NodeId choose_successor(std::span<const PossibleSuccessor> peers,
   };
   const PossibleSuccessor* best = nullptr;
   for (const PossibleSuccessor& peer : peers) {
-    const bool may_lead = peer.is_voter && !peer.is_witness;
+    const bool may_lead = peer.is_voter && !peer.is_witness && peer.applied;
     const bool meets_conditions = (peer.is_responsive || !conditions.must_be_responsive) &&
                                   peer.match >= conditions.min_match &&
-                                  std::ranges::count(conditions.excluded, peer.id) == 0;
+                                  peer.applied >= conditions.min_applied;
     if (may_lead && meets_conditions && (best == nullptr || rank(peer) > rank(*best))) {
       best = &peer;
     }

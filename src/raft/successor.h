@@ -2,8 +2,8 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
-#include <vector>
 
 #include "quorate/types.h"
 
@@ -17,6 +17,7 @@ struct PossibleSuccessor {
   bool is_responsive = true;  // the peer accepts appends (ProgressState::kReplicate)
   std::int32_t priority = 0;
   Index match = {};
+  std::optional<Index> applied = Index{};  // nullopt if the peer cannot apply commands now
 };
 
 // The conditions that depend on the reason for the change of the leader.
@@ -24,12 +25,12 @@ struct SuccessorConditions {
   // A leader that can continue sets this, because it accepts no commands during a transfer.
   bool must_be_responsive = false;
   Index min_match = {};
-  std::vector<NodeId> excluded = {};
+  Index min_applied = {};
 };
 
-// Returns the best voter that is no witness and meets the conditions, or kNoNode. Prefers
-// responsive peers, then those with a higher priority, then those with more entries, and then the
-// first one.
+// Returns the best voter that is no witness, can apply commands and meets the conditions, or
+// kNoNode. Prefers responsive peers, then those with a higher priority, then those with more
+// entries, and then the first one.
 [[nodiscard]] NodeId choose_successor(std::span<const PossibleSuccessor> peers,
                                       const SuccessorConditions& conditions);
 

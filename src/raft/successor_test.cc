@@ -14,17 +14,26 @@ TEST(Successor, IsNeitherALearnerNorAWitness) {
 }
 
 TEST(Successor, IsChosenByResponsivenessThenPriorityThenLog) {
-  const std::vector<PossibleSuccessor> peers{
+  std::vector<PossibleSuccessor> peers{
       {.id = NodeId{1}, .is_responsive = false, .priority = 9, .match = Index{9}},
       {.id = NodeId{2}, .match = Index{5}},
       {.id = NodeId{3}, .match = Index{5}},
       {.id = NodeId{4}, .match = Index{6}},
       {.id = NodeId{5}, .priority = 1, .match = Index{1}}};
-  SuccessorConditions conditions;
   for (const NodeId expected : {NodeId{5}, NodeId{4}, NodeId{2}, NodeId{3}, NodeId{1}, kNoNode}) {
-    EXPECT_EQ(choose_successor(peers, conditions), expected);
-    conditions.excluded.push_back(expected);
+    EXPECT_EQ(choose_successor(peers, {}), expected);
+    std::erase_if(peers, [&](const PossibleSuccessor& peer) { return peer.id == expected; });
   }
+}
+
+TEST(Successor, CanApplyCommands) {
+  const std::vector<PossibleSuccessor> peers{
+      {.id = NodeId{1}, .priority = 2, .applied = std::nullopt},
+      {.id = NodeId{2}, .priority = 1, .applied = Index{4}},
+      {.id = NodeId{3}, .applied = Index{5}}};
+  EXPECT_EQ(choose_successor(peers, {}), NodeId{2});
+  EXPECT_EQ(choose_successor(peers, {.min_applied = Index{5}}), NodeId{3});
+  EXPECT_EQ(choose_successor(peers, {.min_applied = Index{6}}), kNoNode);
 }
 
 TEST(Successor, MeetsTheConditionsOfTheCaller) {

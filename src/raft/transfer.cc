@@ -103,7 +103,8 @@ void request_election_by_best_peer(Core& core, Leader& leader, Output& output) {
                      .is_voter = core.configuration().is_voter(peer.id()),
                      .is_witness = core.is_witness(peer.id()),
                      .is_responsive = peer.pace() == ProgressState::kReplicate,
-                     .match = peer.match()});
+                     .match = peer.match(),
+                     .applied = peer.applied()});
   }
   const NodeId successor = choose_successor(peers, {.min_match = core.log.committed()});
   if (successor != kNoNode) {

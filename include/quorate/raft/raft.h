@@ -80,6 +80,9 @@ class QUORATE_API Raft {
   // the other voters form a majority, a leader sends these members only committed entries. Safety
   // does not depend on this.
   void set_witnesses(std::vector<NodeId> witnesses);
+  // Tells a leader up to which entry a peer has applied the log, or with nullopt that the peer
+  // cannot apply commands now. The leader does not choose such a peer as its successor.
+  void set_applied_by(NodeId peer, std::optional<Index> applied);
 
   // Answers all pending requests with `why`. The member must not be used afterwards.
   void abandon(Refusal why, Output& output);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -53,6 +54,7 @@ struct PeerStatus {
   Index next;                // the next entry to send
   std::size_t inflight = 0;  // messages that are not acknowledged
   bool voter = false;
+  std::optional<Index> applied = Index{};  // see Raft::set_applied_by()
 };
 
 // The whole state of a member.

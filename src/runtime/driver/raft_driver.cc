@@ -144,7 +144,6 @@ void RaftDriver::run_scheduled_replicas() {
     if (replica.leader() != leader) {
       forwarder_.on_leader_change(replica.id(), replica.leader());
       retries_.expedite();
-      offer_leadership(replica.id(), {});
     }
     if (replica.versions().take_wants_reports()) {
       peers_.exchange_versions(replica);
@@ -240,29 +239,7 @@ void RaftDriver::on_machine_failed(MachineFailed& failed) {
     groups_.add_event(*replica, Stop{});
   }
   replica->end(why);
-  offer_leadership(failed.group, {});
-}
-
-// If this member is the leader, but its state machine has failed at a command, transfers the
-// leadership to another voter, whose state machine may still work. Tries the voters one after the
-// other, except for those that it has already `tried`. A voter whose state machine has
-// failed, too, ignores the request (Replica::end).
-void RaftDriver::offer_leadership(GroupId id, std::vector<NodeId> tried) {
-  const Replica* replica = groups_.find(id);
-  if (replica == nullptr || !replica->has_ended() || replica->leader() != context_.self) {
-    return;
-  }
-  const NodeId successor = best_successor(replica->raft(), {.excluded = tried});
-  if (successor == kNoNode) {
-    return;
-  }
-  tried.push_back(successor);
-  context_.inbox.post(
-      TransferLeadershipTask{id, successor, [this, id, tried](const Outcome& outcome) {
-                               if (!outcome.done()) {
-                                 offer_leadership(id, tried);
-                               }
-                             }});
+  groups_.schedule(*replica);
 }
 
 // ---- Messages and connections of other nodes
@@ -314,7 +291,7 @@ void RaftDriver::on_group_message(NodeId from, GroupMessage& received) {
     repairs_.on_message_from(received.group, from);
     return;
   }
-  if (!replica->check_origin(received.message, received.origin)) {
+  if (!replica->check_origin(received.message, received.sender.origin)) {
     groups_.schedule(*replica);
     return;
   }
@@ -333,6 +310,7 @@ void RaftDriver::on_group_message(NodeId from, GroupMessage& received) {
     context_.workers.interrupt_transfers(from);
   }
   if (!state_.is_stopped()) {
+    replica->set_applied_by(from, received.sender.applied);
     replica->add_event(Received{std::move(received.message)}, {}, {}, std::move(received.entries));
     groups_.schedule(*replica);
   }

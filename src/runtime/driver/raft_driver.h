@@ -91,7 +91,6 @@ class RaftDriver final : public PeerTransportEvents {
   void on_set_command_timer(SetCommandTimer& timer);
   void on_disk_status(const DiskStatus& disk);
   void on_machine_failed(MachineFailed& failed);
-  void offer_leadership(GroupId id, std::vector<NodeId> tried);
 
   void on_group_message(NodeId from, GroupMessage& received);
   void on_snapshot_offer(NodeId from, SnapshotOffer& offer);

@@ -147,12 +147,9 @@ GroupMessage decode_group_message(wire::Decoder& decoder, std::size_t body_size)
   GroupMessage received;
   Bytes encoded;
   decoder("group", received.group);
-  if (received.group == GroupId{}) {
-    decoder("origin", received.origin);
-    decoder("group", received.group);
-    if (received.origin == 0) {
-      decoder.fail("the origin 0 must be omitted");
-    }
+  decoder("origin", received.sender.origin);
+  if (const std::uint64_t applied = decoder.number(); applied != 0) {
+    received.sender.applied = Index{applied - 1};
   }
   decoder("message", encoded);
   received.message = decode_message(decoder, encoded);
@@ -213,24 +210,22 @@ Bytes encode(const PeerMessage& message) {
   return out.finish();
 }
 
-void FrameBodyBuilder::add(GroupId group, const Message& message, std::uint64_t origin) {
+void FrameBodyBuilder::add(GroupId group, const Message& message, const SenderState& sender) {
   add(group, message,
       has_entries(message) ? raft::encode(std::get<Append>(message.body).entries) : Bytes{},
-      origin);
+      sender);
 }
 
 void FrameBodyBuilder::add(GroupId group, const Message& message, const Bytes& entries,
-                           std::uint64_t origin) {
+                           const SenderState& sender) {
   QUORATE_ASSERT(has_entries(message) != entries.empty());
   wire::Writer writer{text_};
   if (text_.empty()) {
     writer.byte(kGroupMessages);
   }
-  if (origin != 0) {
-    writer.number(0);
-    writer.number(origin);
-  }
   writer.number(group.value());
+  writer.number(sender.origin);
+  writer.number(sender.applied ? sender.applied->value() + 1 : 0);
   writer.number(raft::head_size(message) + entries.size());
   raft::encode_head(message, text_);
   if (!entries.empty()) {
@@ -261,13 +256,13 @@ Bytes FrameBodyBuilder::take() {
 // overtake earlier entries. The peer would then reject it, and the leader would send the entries
 // again.
 void Outbox::add(GroupId group, const Message& message, const Bytes& entries,
-                 std::uint64_t origin) {
+                 const SenderState& sender) {
   PeerOutbox& peer = outbox_of(message.to);
   if (!std::holds_alternative<Append>(message.body)) {
-    peer.control.add(group, message, entries, origin);
+    peer.control.add(group, message, entries, sender);
     return;
   }
-  peer.log.add(group, message, entries, origin);
+  peer.log.add(group, message, entries, sender);
   if (peer.log.size() >= kLargeBody) {
     peer.full.push_back(peer.log.take());
   }

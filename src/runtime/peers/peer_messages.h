@@ -2,7 +2,7 @@
 //
 //     frame body = type rest
 //
-//     1 messages   ([0 origin] group size message)...   Raft messages of any number of groups
+//     1 messages   (group sender size message)...       Raft messages of any number of groups
 //     2 offer      group snapshot manifest              offers a snapshot, and lists its files
 //     3 want       group index term file offset size    requests a piece; size 0: all have arrived
 //     4 piece      group index term file offset bytes   the answer to `want`
@@ -18,12 +18,13 @@
 //    14 versions   count (group version)... reply       versions of the sender's state machines
 //
 // The type is one byte, and numbers are varints. Messages and entries are encoded as in
-// quorate/raft/codec.h. Unknown types are skipped, so that newer versions can add types. Only
-// a group that has started from a snapshot sends an origin (Members::origin).
+// quorate/raft/codec.h. Unknown types are skipped, so that newer versions can add types. `sender`
+// is a SenderState: the origin, and then the applied index plus one, or 0.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -125,11 +126,16 @@ struct VersionReport {
   std::vector<OfGroup> groups;
   bool wants_reply = false;  // the receiver then reports its versions for the same groups
 };
+// The state of a replica that it reports with each of its Raft messages.
+struct SenderState {
+  std::uint64_t origin = 0;      // see Members::origin()
+  std::optional<Index> applied;  // nullopt if the replica cannot apply commands now
+};
 struct GroupMessage {
   GroupId group;
   Message message;
-  Bytes entries = {};        // the encoded entries of an append
-  std::uint64_t origin = 0;  // of the sender's replica
+  Bytes entries = {};  // the encoded entries of an append
+  SenderState sender = {};
 };
 // The type number of a message in a frame is its index in this variant plus 1.
 using PeerMessage =
@@ -140,9 +146,10 @@ using PeerMessage =
 // Collects messages of many groups for one frame.
 class FrameBodyBuilder {
  public:
-  void add(GroupId group, const Message& message, std::uint64_t origin = 0);
+  void add(GroupId group, const Message& message, const SenderState& sender = {});
   // Adds a message whose entries are already encoded (quorate/raft/codec.h).
-  void add(GroupId group, const Message& message, const Bytes& entries, std::uint64_t origin = 0);
+  void add(GroupId group, const Message& message, const Bytes& entries,
+           const SenderState& sender = {});
   [[nodiscard]] bool empty() const { return text_.empty(); }
   [[nodiscard]] std::size_t size() const { return text_.size() + entries_size_; }
   // Returns the body of the frame. The builder is then empty.
@@ -168,7 +175,8 @@ class Outbox {
   using Send = std::function<bool(NodeId to, Channel channel, Bytes body)>;
 
   // `entries` contains the encoded entries of the message (quorate/raft/codec.h).
-  void add(GroupId group, const Message& message, const Bytes& entries, std::uint64_t origin = 0);
+  void add(GroupId group, const Message& message, const Bytes& entries,
+           const SenderState& sender = {});
   void flush(const Send& send);
 
  private:

@@ -66,14 +66,14 @@ TEST(PeerMessagesTest, AnAppendIsDecodedTogetherWithItsEncodedEntries) {
   FrameBodyBuilder bundle;
   bundle.add(GroupId{1}, append(2, 100'000));
   bundle.add(GroupId{2}, append(2, 16));  // small payloads are copied to memory of their own
-  bundle.add(GroupId{3}, heartbeat(2, 1), /*origin=*/77);
+  bundle.add(GroupId{3}, heartbeat(2, 1), {.origin = 77, .applied = Index{}});
   const Bytes body = bundle.take();
   FrameBodyBuilder again;
   for (const PeerMessage& received : decode_all(body)) {
-    const auto& [group, message, entries, origin] = std::get<GroupMessage>(received);
+    const auto& [group, message, entries, sender] = std::get<GroupMessage>(received);
     const auto* append = std::get_if<Append>(&message.body);
     EXPECT_EQ(entries, append != nullptr ? raft::encode(append->entries) : Bytes{});
-    again.add(group, message, entries, origin);
+    again.add(group, message, entries, sender);
   }
   EXPECT_EQ(again.size(), body.size());
   EXPECT_EQ(again.take(), body);

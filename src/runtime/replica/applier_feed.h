@@ -18,12 +18,13 @@ class ApplierFeed {
   // Returns the last entry that was passed to the applier.
   [[nodiscard]] Index delivered() const { return delivered_; }
 
-  // Must be called in each turn, and at next_stall_check(). A state machine that has ended does
-  // not count as stalled.
-  ApplyStallDetector::Stall check_stall(const BasicStatus& at, bool has_ended, Instant now) {
+  // Returns true when a stall begins. Must be called in each turn, and at next_stall_check(). A
+  // state machine that has ended does not count as stalled.
+  bool check_stall(const BasicStatus& at, bool has_ended, Instant now) {
     const bool should_apply = !has_ended && !at.stopped;
     return stall_detector_.check(should_apply ? at.committed : at.applied, at.applied, now);
   }
+  [[nodiscard]] bool is_stalled() const { return stall_detector_.is_stalled(); }
   [[nodiscard]] Instant next_stall_check() const { return stall_detector_.next_check(); }
 
  private:

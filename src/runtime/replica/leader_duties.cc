@@ -7,8 +7,8 @@ namespace quorate {
 namespace {
 
 constexpr Duration kBetweenPromotions = std::chrono::milliseconds{500};
-// How often a leader checks whether learners have caught up.
-constexpr Duration kPromotionCheckInterval = std::chrono::milliseconds{50};
+// How often a leader checks the progress of a member that it waits for.
+constexpr Duration kProgressCheckInterval = std::chrono::milliseconds{50};
 // The length of a promotion round (see promote_learners). A learner can be this far behind when it
 // becomes a voter, and may then delay commits for as long.
 constexpr Duration kRound = std::chrono::seconds{1};
@@ -40,7 +40,8 @@ NodeId best_successor(const Raft& raft, const raft::SuccessorConditions& conditi
                      .is_witness = member != nullptr && member->is_witness,
                      .is_responsive = peer.pace == ProgressState::kReplicate,
                      .priority = member != nullptr ? member->priority : 0,
-                     .match = peer.match});
+                     .match = peer.match,
+                     .applied = peer.applied});
   }
   return raft::choose_successor(peers, conditions);
 }
@@ -59,14 +60,16 @@ void LeaderDuties::on_configuration(const Raft& raft, const Members& members) {
 }
 
 Instant LeaderDuties::wake_at(const Raft& raft) const {
-  if (!has_learners_to_promote_ && handover_ == nullptr && command_timer_ == nullptr) {
+  if (!is_stuck_ && !has_learners_to_promote_ && handover_ == nullptr &&
+      command_timer_ == nullptr) {
     return kNever;
   }
   const BasicStatus at = raft.basic_status();
   if (at.role != Role::kLeader || at.stopped) {
     return kNever;
   }
-  return std::min({has_learners_to_promote_ && may_promote(raft) ? next_promotion_ : kNever,
+  return std::min({is_stuck_ ? next_stuck_handover_ : kNever,
+                   has_learners_to_promote_ && may_promote(raft) ? next_promotion_ : kNever,
                    // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): it misses this check
                    handover_ != nullptr ? handover_->next : kNever,
                    command_timer_ != nullptr ? command_timer_->wake_at() : kNever});
@@ -95,18 +98,25 @@ LeaderDuties::Request LeaderDuties::expire_command_timer(const Raft& raft, Drive
 }
 
 // Transfers the leadership, because the leader's heartbeats would otherwise keep the clients at a
-// member that cannot answer them.
-LeaderDuties::Request LeaderDuties::hand_over_after_stall(const Raft& raft) {
-  const NodeId successor = best_successor(raft, {.must_be_responsive = true});
-  if (successor == kNoNode) {
+// member that cannot answer them. The successor must have applied more entries than this member.
+// Otherwise, a command that blocks all members would cause elections for ever.
+LeaderDuties::Request LeaderDuties::hand_over_while_stuck(const Raft& raft, Instant now) {
+  if (now < next_stuck_handover_) {
     return std::nullopt;
   }
+  const NodeId successor = best_successor(
+      raft, {.must_be_responsive = true, .min_applied = raft.basic_status().applied.next()});
+  if (successor == kNoNode) {
+    next_stuck_handover_ = now + kProgressCheckInterval;
+    return std::nullopt;
+  }
+  next_stuck_handover_ = now + kFirstHandoverPause;
   return own_request(TransferLeadership{{}, successor}, kNever);
 }
 
-// Transfers the leadership to the voter with the highest priority that has caught up, if its
-// priority is higher than this member's. A new leader waits first, because the previous leader may
-// have transferred the leadership in order to stop.
+// Transfers the leadership to the voter with the highest priority whose state machine has caught
+// up, if its priority is higher than this member's. A new leader waits first, because the previous
+// leader may have transferred the leadership in order to stop.
 LeaderDuties::Request LeaderDuties::prefer_better_leader(const Raft& raft, Instant now) {
   const BasicStatus at = raft.basic_status();
   if (at.role == Role::kLeader && at.term != handover_->term) {
@@ -127,7 +137,7 @@ LeaderDuties::Request LeaderDuties::prefer_better_leader(const Raft& raft, Insta
     return std::nullopt;  // the leader is removing itself, and on_configuration() will follow
   }
   const Location* best = members.find(
-      best_successor(raft, {.must_be_responsive = true, .min_match = handover_->committed}));
+      best_successor(raft, {.must_be_responsive = true, .min_applied = handover_->committed}));
   handover_->committed = at.committed;
   handover_->next = now + kFirstHandoverPause;
   if (best != nullptr && best->priority > self->priority) {
@@ -148,7 +158,7 @@ LeaderDuties::Request LeaderDuties::promote_learners(const Raft& raft,
   if (now < next_promotion_ || !may_promote(raft)) {
     return std::nullopt;
   }
-  next_promotion_ = now + kPromotionCheckInterval;
+  next_promotion_ = now + kProgressCheckInterval;
   const Status status = raft.status();
   if (raft.term_at(status.at.committed) != status.at.term) {
     return std::nullopt;  // a new leader does not know the commit index yet

@@ -1,6 +1,7 @@
 // LeaderDuties: decides which requests a leader makes by itself. The leader
 //
-// - transfers the leadership if its state machine has stalled, or a voter has a higher priority,
+// - transfers the leadership if its state machine has stalled or failed, or a voter has a higher
+// priority,
 // - promotes the learners that have caught up, and
 // - appends a command when a timer of the state machine expires.
 //
@@ -31,16 +32,18 @@ class LeaderDuties {
 
   // Calls `submit` with each request that is due. `submit` must pass the request to the core at
   // once, because the next duty depends on its effect. A member that does not lead has no requests.
+  // `is_stuck` is true while the state machine has stalled or failed.
   template <class Submit>
-  void perform(const Raft& raft, const CommandAdmission& admission, bool is_stalled,
-               DriverTurn& turn, Submit submit) {
+  void perform(const Raft& raft, const CommandAdmission& admission, bool is_stuck, DriverTurn& turn,
+               Submit submit) {
     const auto submit_if_any = [&submit](Request request) {
       if (request) {
         submit(*request);
       }
     };
-    if (is_stalled) {
-      submit_if_any(hand_over_after_stall(raft));
+    is_stuck_ = is_stuck;
+    if (is_stuck) {
+      submit_if_any(hand_over_while_stuck(raft, turn.now));
     }
     if (has_learners_to_promote_) {
       submit_if_any(promote_learners(raft, admission, turn.now));
@@ -62,16 +65,18 @@ class LeaderDuties {
     Term term;
     Instant next;
     Duration pause{0};
-    // The commit index at the last check. A voter whose log reaches it counts as caught up.
+    // The commit index at the last check. A voter that has applied it counts as caught up.
     Index committed;
   };
 
-  static Request hand_over_after_stall(const Raft& raft);
+  Request hand_over_while_stuck(const Raft& raft, Instant now);
   Request promote_learners(const Raft& raft, const CommandAdmission& admission, Instant now);
   Request prefer_better_leader(const Raft& raft, Instant now);
   Request expire_command_timer(const Raft& raft, DriverTurn& turn);
 
+  bool is_stuck_ = false;
   bool has_learners_to_promote_ = false;
+  Instant next_stuck_handover_ = Instant::min();
   Instant next_promotion_ = Instant::min();
   Instant round_began_ = Instant::min();  // when the promotion round began (see promote_learners)
   Index round_target_;                    // the commit index when the round began

@@ -112,12 +112,11 @@ void Replica::turn(DriverTurn& turn) {
   }
   const BasicStatus at = core_.raft().basic_status();
   requests.expire(at, turn.now);
-  using Stall = ApplyStallDetector::Stall;
-  const Stall stall = feed_.check_stall(at, end_reason_ != nullptr, turn.now);
-  if (stall == Stall::kNew) {
+  if (feed_.check_stall(at, end_reason_ != nullptr, turn.now)) {
     report_stall(observer_, id_, at.applied);
   }
-  duties_.perform(raft(), admission_, stall != Stall::kNone, turn,
+  const bool is_stuck = feed_.is_stalled() || end_reason_ != nullptr;
+  duties_.perform(raft(), admission_, is_stuck, turn,
                   [&](ReplicaEvent& request) { step(request, turn); });
   const OutputMark mark{turn.output};
   core_.collect(turn.now, turn.output);
@@ -284,7 +283,7 @@ void Replica::fence(const std::string& why, DriverTurn& turn) {
 // majority has then started from the sender's data.
 bool Replica::on_other_origin(const Message& message, std::uint64_t origin) {
   if (raft().configuration().voters.empty()) {
-    origin_ = origin;
+    state_.origin = origin;
     return true;
   }
   const bool is_from_leader = std::holds_alternative<Append>(message.body) ||
@@ -318,6 +317,9 @@ void Replica::handle_answers(ReplicaEvent& pending, RequestId current, DriverTur
 
 void Replica::carry_out(DriverTurn& turn) {
   Output& output = turn.output;
+  const BasicStatus at = core_.raft().basic_status();
+  const bool can_apply = !at.restoring && !feed_.is_stalled() && end_reason_ == nullptr;
+  state_.applied = can_apply ? std::optional{at.applied} : std::nullopt;
   ReplicaEvent no_request{Tick{}};
   handle_answers(no_request, RequestId{}, turn);
   for (DeferredMessage& deferred : output.send_after_persist) {
@@ -330,6 +332,7 @@ void Replica::carry_out(DriverTurn& turn) {
   for (Message& message : output.send_now) {
     send(message, turn);
   }
+  report_applied_while_quiescent(at, turn);
   persist(turn);  // after the messages, because the write reuses their encoded entries
   feed_.deliver(id_, pending_work_->requests, turn);
   if (std::ranges::count(output.state_changes, StateChange::kRemoved) > 0) {
@@ -349,10 +352,19 @@ void Replica::carry_out(DriverTurn& turn) {
     }
   }
   wake_at_ = std::min(output.wake_at, duties_.wake_at(raft()));
-  const BasicStatus at = core_.raft().basic_status();
   leader_ = is_fenced_ ? kNoNode : at.leader;
   if (observer_ != nullptr) {
     reporter_.report(*observer_, id_, raft(), at, leader_, output.state_changes);
+  }
+}
+
+// A quiescent follower receives no heartbeats that it could answer, so the leader would not learn
+// that it can lead again. An answer does not wake the group.
+void Replica::report_applied_while_quiescent(const BasicStatus& at, DriverTurn& turn) {
+  if (at.asleep && !at.stopped && at.role == Role::kFollower &&
+      reported_applied_ != state_.applied) {
+    Message answer{at.id, at.leader, at.term, raft::HeartbeatAnswer{}};
+    send(answer, turn);
   }
 }
 
@@ -402,7 +414,8 @@ void Replica::send(Message& message, DriverTurn& turn) {
   }
   const auto* append = std::get_if<Append>(&message.body);
   turn.outbox.add(id_, message, append != nullptr ? turn.encoded.encode(append->entries) : Bytes{},
-                  origin_);
+                  state_);
+  reported_applied_ = state_.applied;
   turn.output.give_back(std::move(message));
 }
 
@@ -422,7 +435,7 @@ void Replica::update_configuration() {
     log_note(observer_, id_, "the configuration has no valid addresses",
              {{"error", decoded.error().message}});
   }
-  origin_ = members.origin();
+  state_.origin = members.origin();
   admission_.on_configuration(members);
   duties_.on_configuration(raft(), members);
   core_.set_witnesses(members.witnesses());

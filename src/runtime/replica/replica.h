@@ -76,7 +76,7 @@ class Replica {
   // Returns whether the sender of a message has started from the same data (Members::origin). If
   // not, the caller must drop the message, and schedule the replica, which may have stopped.
   bool check_origin(const Message& message, std::uint64_t origin) {
-    return origin == origin_ || on_other_origin(message, origin);
+    return origin == state_.origin || on_other_origin(message, origin);
   }
   // Serves a read of this member's state as soon as it has applied the entry at `index`.
   void read_after(Index index, Completion completion, DriverTurn& turn) {
@@ -86,6 +86,9 @@ class Replica {
   void request_snapshot(Index reaching, Done done, DriverTurn& turn,
                         bool is_for_log_budget = false) const;
   Result<void> set_durations(const Options& options) { return core_.set_durations(options); }
+  void set_applied_by(NodeId peer, std::optional<Index> applied) {
+    core_.set_applied_by(peer, applied);
+  }
   // Sets the time at which the next timer of the state machine expires.
   void set_command_timer(std::optional<Timestamp> due) { duties_.set_command_timer(due); }
   // Calls the completion when this member has applied the entry at `position`. The leader has
@@ -99,7 +102,6 @@ class Replica {
   // machine has failed at a command, the core continues, but does not accept leadership from
   // another member.
   void end(const std::string& why);
-  [[nodiscard]] bool has_ended() const { return end_reason_ != nullptr; }
   // Returns why the replica is fenced, or null. A fenced replica must not even serve local reads.
   [[nodiscard]] const std::string* fence_reason() const {
     return is_fenced_ ? end_reason_.get() : nullptr;
@@ -152,6 +154,7 @@ class Replica {
   PendingWork& pending_work();
   void carry_out(DriverTurn& turn);
   void send(Message& message, DriverTurn& turn);
+  void report_applied_while_quiescent(const BasicStatus& at, DriverTurn& turn);
   void persist(DriverTurn& turn);
   void send_durable(DriverTurn& turn);
   void on_write_durable(WriteNumber number, DriverTurn& turn);
@@ -165,7 +168,8 @@ class Replica {
   bool is_witness_;
   bool is_fenced_ = false;
   bool has_noted_other_origin_ = false;
-  std::uint64_t origin_ = 0;
+  SenderState state_;
+  std::optional<Index> reported_applied_;          // `state_.applied` at the last message
   std::unique_ptr<const std::string> end_reason_;  // the argument of end(), or null
 
   CommandAdmission admission_;
