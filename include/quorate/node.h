@@ -71,6 +71,9 @@ class QUORATE_API Node {
   // start also creates the groups of `options`. The message of an error names the invalid option,
   // the file or the port, and the remedy.
   //
+  // A group whose state machine or snapshot fails gets Health::kMachineFailed, and the other groups
+  // start. If all groups fail, this function returns the first error.
+  //
   // A group may have no leader yet when this function returns. An election takes about a third of a
   // second.
   //
@@ -115,8 +118,9 @@ class QUORATE_API Node {
   // If the state machine has files of its own, the program must delete them afterwards. The node
   // remembers the removal, so only join() can bring the group back. With Removal::kThisNode, the
   // request is refused while this node is a member of the group, because the other members rely on
-  // its votes and entries: first call Group::remove() at the leader. After Removal::kAllMembers,
-  // never use the id of the group again.
+  // its votes and entries: first call Group::remove() at the leader. If the replica has stopped,
+  // the leader must be reachable to confirm this (docs/library/operate.md#replace-one-replica).
+  // After Removal::kAllMembers, never use the id of the group again.
   Future<Outcome> remove(GroupId group, Removal removal = Removal::kThisNode);
 
   // ---- Status. These functions return an error if the node is closed.

@@ -14,9 +14,9 @@
 // the two returned functions.
 //
 // If a function returns an error or throws, this node no longer takes part in the group, and the
-// other members continue. There are two exceptions. If apply() fails at a command, the node still
-// votes and replicates the log. If a snapshot fails, the node reports NodeEvent::kNote, keeps the
-// log, and takes another snapshot later.
+// other members and the node's other groups continue. There are two exceptions. If apply() fails at
+// a command, the node still votes and replicates the log. If a snapshot fails, the node reports
+// NodeEvent::kNote, keeps the log, and takes another snapshot later.
 #pragma once
 
 #include <cstddef>

@@ -20,6 +20,17 @@ constexpr std::size_t kRememberedEvents = 512;
 // entries most often. With many groups, each one loads only its part of the cache.
 constexpr std::uint64_t kTailBytes = 1U << 20U;
 
+// This error stops the whole node. If its directory is an older copy, all of its groups have
+// forgotten entries and votes.
+Error machine_is_ahead(GroupId group, const LogPosition& applied, Index last) {
+  return corrupt(
+      describe(group) + ": the state machine has applied " + describe(applied) +
+      ", but the log ends at " + std::to_string(last.value()) +
+      ": one of them belongs to another node, or was restored from a backup. The state machine "
+      "may have the newest data, so keep its files. Remove "
+      "this node from the group, and add it again with an empty directory");
+}
+
 }  // namespace
 
 ReplicaStarter::ReplicaStarter(env::Env& env, const RuntimeOptions& options,
@@ -61,22 +72,37 @@ Result<void> ReplicaStarter::start_all() {
     intact.emplace(group, std::move(*recovered));
   }
   QUORATE_RETURN_IF_ERROR(storage_.snapshots->sweep(recorded));
-  for (auto& [group, recovered] : intact) {
-    QUORATE_RETURN_IF_ERROR(start_group(group, std::move(recovered), tasks));
+  std::vector<Error> failures;
+  for (const auto& [group, recovered] : intact) {
+    auto replica = open_replica(group, recovered);
+    if (replica && replica->core.applied > recovered.last) {
+      return machine_is_ahead(group, replica->open_machine.at.last, recovered.last);
+    }
+    if (auto started = start_group(group, std::move(replica), tasks); !started) {
+      failures.push_back(started.error());
+      start_stopped(group, recovered, started.error(), tasks);
+    }
   }
-  // Sends all tasks only now, so that no group starts if another one cannot start. If a repair
+  if (!failures.empty() && failures.size() == storage_.groups.size()) {
+    return failures.front();
+  }
+  // Sends all tasks only now, so that no group starts after an error. If a repair
   // began earlier, it could record that no losses are left before all groups are fenced, and
   // sweep() could delete a snapshot that the repair has just received.
   driver_.post_all(tasks);
   return {};
 }
 
-// Starts the replica of a group, or fences it if its snapshot is corrupt.
-Result<void> ReplicaStarter::start_group(GroupId group, wal::RecoveredGroup recovered,
-                                         DriverTasks& tasks) {
+Result<RecoveredReplica> ReplicaStarter::open_replica(GroupId group,
+                                                      const wal::RecoveredGroup& recovered) {
   auto machine = make_machine(machines_, group);
   QUORATE_RETURN_IF_ERROR(machine);
-  auto replica = recover(group, std::move(*machine), std::move(recovered), *storage_.snapshots);
+  return recover(group, std::move(*machine), recovered, *storage_.snapshots);
+}
+
+// Starts the replica of a group, or fences it if its snapshot is corrupt.
+Result<void> ReplicaStarter::start_group(GroupId group, Result<RecoveredReplica> replica,
+                                         DriverTasks& tasks) {
   QUORATE_RETURN_IF_ERROR(replica);
   if (!replica->snapshot_error.empty()) {
     auto fence = fences_.fence_for_snapshot(group, replica->snapshot_error);
@@ -93,6 +119,14 @@ Result<void> ReplicaStarter::start_group(GroupId group, wal::RecoveredGroup reco
   return {};
 }
 
+// Adds a replica that only reports its status, until the program removes it or restarts the node.
+// The driver receives both tasks in one turn, so the replica never sends a message.
+void ReplicaStarter::start_stopped(GroupId group, const wal::RecoveredGroup& recovered,
+                                   const Error& why, DriverTasks& tasks) {
+  tasks.emplace_back(AddReplica{make_replica(group, recover_without_machine(recovered))});
+  tasks.emplace_back(MachineFailed{group, why.message});
+}
+
 bool ReplicaStarter::restart_replica(GroupId group) {
   DriverTasks tasks;
   auto recovered = storage_.wal->recover(group, kTailBytes);
@@ -102,17 +136,21 @@ bool ReplicaStarter::restart_replica(GroupId group) {
       return true;
     }
   }
-  const auto started = std::move(recovered).and_then(
-      [&](wal::RecoveredGroup&& log) { return start_group(group, std::move(log), tasks); });
-  if (!started) {
+  auto replica = recovered.and_then([&](const auto& log) { return open_replica(group, log); });
+  if (replica && replica->core.applied > recovered->last) {
+    replica = machine_is_ahead(group, replica->open_machine.at.last, recovered->last);
+  }
+  if (const auto started = start_group(group, std::move(replica), tasks); !started) {
     const RuntimeEvent::Fields fields{{"error", started.error().message}};
-    if (started.error().code != ErrorCode::kCorrupt) {
+    if (recovered && started.error().code != ErrorCode::kExhausted) {
+      start_stopped(group, *recovered, started.error(), tasks);
+    } else if (started.error().code == ErrorCode::kCorrupt) {
+      report_event(observer_, NodeEvent::Kind::kMachineFailed, group, "the replica cannot start",
+                   fields);
+    } else {
       log_note(observer_, group, "the replica cannot start", fields);
       return false;
     }
-    report_event(observer_, NodeEvent::Kind::kMachineFailed, group, "the replica cannot start",
-                 fields);
-    return true;
   }
   driver_.post_all(tasks);
   return true;
@@ -173,7 +211,8 @@ std::shared_ptr<Replica> ReplicaStarter::make_replica(GroupId id, RecoveredRepli
   core.seed = env_.random();
   auto raft = Raft::create(core, std::move(replica.core), env_.now());
   QUORATE_ASSERT(raft.has_value(), raft.error().message);
-  const std::uint32_t version = replica.open_machine.machine->version();
+  const StateMachine* machine = replica.open_machine.machine.get();
+  const std::uint32_t version = machine != nullptr ? machine->version() : 0;
   applier_.add_group(id, std::move(replica.open_machine));
   if (own.snapshot_after_bytes) {
     applier_.put({id, SetSnapshotInterval{*own.snapshot_after_bytes}});

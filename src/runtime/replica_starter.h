@@ -27,8 +27,9 @@ class ReplicaStarter {
                  NodeStorage& storage, Applier& applier, DriverMailbox& driver,
                  RuntimeObserver* observer);
 
-  // Starts or fences each group in the log. After an error, the driver receives no group. Requires:
-  // the log writer has not started.
+  // Starts or fences each group in the log. A group whose state machine or snapshot fails gets a
+  // stopped replica, unless all groups fail. After an error, the driver receives no group.
+  // Requires: the log writer has not started.
   Result<void> start_all();
   // Starts the replica of a group after its repair. Returns false if the disk reader must try
   // again.
@@ -45,7 +46,10 @@ class ReplicaStarter {
  private:
   using DriverTasks = std::vector<DriverTask>;
 
-  Result<void> start_group(GroupId group, wal::RecoveredGroup recovered, DriverTasks& tasks);
+  Result<RecoveredReplica> open_replica(GroupId group, const wal::RecoveredGroup& recovered);
+  Result<void> start_group(GroupId group, Result<RecoveredReplica> replica, DriverTasks& tasks);
+  void start_stopped(GroupId group, const wal::RecoveredGroup& recovered, const Error& why,
+                     DriverTasks& tasks);
   std::shared_ptr<Replica> make_replica(GroupId id, RecoveredReplica replica);
   bool reserve_group(GroupId group);
 

@@ -11,6 +11,7 @@
 #include "runtime/peer_network.h"
 #include "runtime/peers/discovery.h"
 #include "runtime/peers/tcp_peer_transport.h"
+#include "runtime/removal_confirmation.h"
 #include "runtime/replica_starter.h"
 #include "runtime/worker_actors.h"
 
@@ -212,7 +213,9 @@ Result<std::unique_ptr<Runtime>> Runtime::open(env::Env& env, const RuntimeOptio
   parts->workers.post_to_reader({GroupId{}, VerifySnapshots{}});
   parts->actor->wake();
   parts->workers.log_writer().begin();
-  return std::unique_ptr<Runtime>{new Runtime{std::move(parts)}};
+  std::unique_ptr<Runtime> runtime{new Runtime{std::move(parts)}};
+  serve_removal_confirmations(*runtime);
+  return runtime;
 }
 
 Result<Runtime::DirectoryOwner> Runtime::owner_of(env::Env& env, const std::string& directory) {
@@ -256,8 +259,20 @@ void Runtime::remove(GroupId group, bool ends_everywhere, Done done) {
     }
     done(std::move(outcome));
   };
-  parts_->inbox.post(
-      RemoveGroupTask{group, ends_everywhere, std::move(done), parts_->storage.tombstones.get()});
+  const auto post = [parts = parts_.get(), group, done](bool is_unneeded) {
+    parts->inbox.post(RemoveGroupTask{group, is_unneeded, done, parts->storage.tombstones.get()});
+  };
+  if (ends_everywhere) {
+    post(true);
+    return;
+  }
+  status(group, [this, group, post](const Result<Status>& status) {
+    if (status && status->at.stopped) {
+      confirm_removal(*this, group, parts_->driver.connected_peers(), post);
+    } else {
+      post(false);
+    }
+  });
 }
 
 void Runtime::set_options(GroupId group, const GroupOptions& options, Done done) {

@@ -54,13 +54,17 @@ void GroupLifecycle::on_remove_group(RemoveGroupTask& task) {
   const Raft& raft = replica.raft();
   const BasicStatus status = raft.basic_status();
   // The group needs this node until a configuration without it is committed. A leader that sends to
-  // this node may have added it again.
-  const bool is_needed = !status.removed && (raft.configuration().contains(context_.self) ||
+  // this node may have added it again. The knowledge of a stopped replica is outdated.
+  const bool is_needed =
+      status.stopped || (!status.removed && (raft.configuration().contains(context_.self) ||
                                              status.leader != kNoNode ||
-                                             status.configuration_index > status.committed);
-  if (is_needed && !task.ends_everywhere) {
+                                             status.configuration_index > status.committed));
+  if (is_needed && !task.is_unneeded) {
+    const char* const why = status.stopped
+                                ? "no leader has confirmed that this node was removed from "
+                                : "this node is still a member of ";
     task.done(refused(Refusal::kInvalid,
-                      "this node is still a member of " + describe(task.group) +
+                      why + describe(task.group) +
                           "; first remove it with Group::remove() at the leader, or end "
                           "the group with Removal::kAllMembers"));
     return;

@@ -28,6 +28,7 @@ class PeerTracker {
 
   // ---- Connections (PeerTransportEvents)
 
+  [[nodiscard]] const std::set<NodeId>& connected_peers() const { return connected_; }
   void connected(NodeId peer);
   void disconnected(NodeId peer, const std::string& why);
   void on_connect_failed(NodeId peer);

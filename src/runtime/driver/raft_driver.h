@@ -67,6 +67,7 @@ class RaftDriver final : public PeerTransportEvents {
   void on_traffic(NodeId peer, const Traffic& traffic) override;
   void on_messages_lost(NodeId peer) override;
 
+  [[nodiscard]] const std::set<NodeId>& connected_peers() const { return peers_.connected_peers(); }
   [[nodiscard]] const Replica* find(GroupId group) const {
     assert_on_loop();
     return groups_.find(group);

@@ -52,6 +52,7 @@ enum PeerRequestKind : std::uint64_t {
   kSpaceLimitRequest = 8,
   kStoreReportRequest = 9,
   kScanResult = 10,
+  kConfirmRemoval = 11,
 };
 
 struct PeerRequestTask {

@@ -294,8 +294,8 @@ bool Replica::on_other_origin(const Message& message, std::uint64_t origin) {
     const std::string why =
         "this node and the leader " + node_label(message.from) +
         " have started from different data: their initial snapshots differ, or only one of them "
-        "had one. The replica has stopped. Remove this node from the group, and add it as a new "
-        "one with an empty directory";
+        "had one. The replica has stopped. Replace it "
+        "(docs/library/operate.md#replace-one-replica)";
     is_fenced_ = true;
     report_event(observer_, NodeEvent::Kind::kFenced, id_, "the replica has stopped",
                  {{"error", why}});

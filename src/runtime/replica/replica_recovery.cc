@@ -36,7 +36,8 @@ Error machine_is_not_empty() {
 }  // namespace
 
 Result<RecoveredReplica> recover(GroupId id, std::unique_ptr<StateMachine> machine,
-                                 wal::RecoveredGroup recovered, wal::SnapshotStore& snapshots) {
+                                 const wal::RecoveredGroup& recovered,
+                                 wal::SnapshotStore& snapshots) {
   const std::string group = describe(id) + ": ";
   const SnapshotMeta snapshot = recovered.snapshot.value_or(SnapshotMeta{});
   const Configuration& latest = recovered.configurations.empty()
@@ -81,26 +82,24 @@ Result<RecoveredReplica> recover(GroupId id, std::unique_ptr<StateMachine> machi
   if (at->last.index == Index{}) {
     at.value() = snapshot;  // nothing was applied, so the members are those of the group's creation
   }
-  if (at->last.index > recovered.last) {
-    return corrupt(
-        group + "the state machine has applied " + describe(at->last) + ", but the log ends at " +
-        std::to_string(recovered.last.value()) +
-        ": one of them belongs to another node, or was restored from a backup. The state machine "
-        "may have the newest data, so keep its files. Remove "
-        "this node from the group, and add it again with an empty directory");
-  }
-  RecoveredReplica replica;
-  replica.core.hard_state = recovered.hard_state;
-  replica.core.snapshot = snapshot;
-  replica.core.base = recovered.base;
-  replica.core.terms = std::move(recovered.runs);
-  replica.core.last = recovered.last;
-  for (auto& [index, configuration] : recovered.configurations) {
-    replica.core.configurations.push_back({index, std::move(configuration)});
-  }
-  replica.core.tail = std::move(recovered.tail);
+  RecoveredReplica replica = recover_without_machine(recovered);
   replica.core.applied = at->last.index;
   replica.open_machine = {std::move(machine), std::move(*at)};
+  return replica;
+}
+
+RecoveredReplica recover_without_machine(const wal::RecoveredGroup& recovered) {
+  RecoveredReplica replica;
+  replica.core.hard_state = recovered.hard_state;
+  replica.core.snapshot = recovered.snapshot.value_or(SnapshotMeta{});
+  replica.core.base = recovered.base;
+  replica.core.terms = recovered.runs;
+  replica.core.last = recovered.last;
+  for (const auto& [index, configuration] : recovered.configurations) {
+    replica.core.configurations.push_back({index, configuration});
+  }
+  replica.core.tail = recovered.tail;
+  replica.core.applied = replica.core.snapshot.last.index;
   return replica;
 }
 

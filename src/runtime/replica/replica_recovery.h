@@ -23,9 +23,12 @@ struct RecoveredReplica {
 };
 
 // Opens the state machine. Restores it from the newest snapshot if it has applied fewer entries
-// than the snapshot contains.
+// than the snapshot contains. An error concerns only this group.
 Result<RecoveredReplica> recover(GroupId group, std::unique_ptr<StateMachine> machine,
-                                 wal::RecoveredGroup recovered, wal::SnapshotStore& snapshots);
+                                 const wal::RecoveredGroup& recovered,
+                                 wal::SnapshotStore& snapshots);
+// Returns a replica without a state machine, for a group whose recover() has failed.
+RecoveredReplica recover_without_machine(const wal::RecoveredGroup& recovered);
 // Prepares a replica of a new group. Returns an error if the state machine has a state.
 Result<RecoveredReplica> begin_new_replica(std::unique_ptr<StateMachine> machine,
                                            Configuration members);

@@ -79,7 +79,8 @@ struct AllStatusesTask {
 // snapshotter deletes its snapshots and calls `done`.
 struct RemoveGroupTask {
   GroupId group;
-  bool ends_everywhere = false;  // Removal::kAllMembers: allowed even if this node is a member
+  // The group ends, or its leader has confirmed the removal of this node.
+  bool is_unneeded = false;
   Done done;
   Tombstones* tombstones = nullptr;
   std::optional<HardState> recorded = {};  // the term and the vote, once a tombstone has them

@@ -62,6 +62,9 @@ Applier::Applier(env::Env& env, wal::SnapshotStore& snapshots, SnapshotPolicy po
 void Applier::add_group(GroupId group, OpenMachine open_machine) {
   GroupState state;
   state.open_machine = std::move(open_machine);
+  if (state.open_machine.machine == nullptr) {
+    state.failure = "it could not be opened";
+  }
   state.hashes = HashSchedule{hashes_, env_.now()};
   set_snapshot_interval(state, policy_.after_bytes);
   const MutexLock lock{mutex_};

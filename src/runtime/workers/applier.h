@@ -35,7 +35,7 @@ class Applier {
  public:
   // An open state machine, and the last entry that it has applied.
   struct OpenMachine {
-    std::unique_ptr<StateMachine> machine;
+    std::unique_ptr<StateMachine> machine;  // null if it has failed to open
     SnapshotMeta at;
     std::uint64_t bytes_since_snapshot = 0;  // the size of the commands since the last snapshot
   };
