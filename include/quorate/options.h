@@ -226,7 +226,8 @@ struct NodeOptions {
   std::optional<std::uint64_t> compare_every = {};
   // The node takes a snapshot of a group after it has applied commands of this total size, or up to
   // a quarter more, so that the members take their snapshots at different times. `log_bytes` can
-  // cause earlier snapshots. With 0, the node flushes the state machine instead.
+  // cause earlier snapshots. With 0, the node flushes the state machine instead, and deletes a
+  // snapshot soon after the backup, import or transfer that has needed it.
   std::uint64_t snapshot_after_bytes = std::uint64_t{64} << 20U;
   // The maximum rate at which this node fetches snapshots from other members, for all groups
   // together. 0 disables the limit.

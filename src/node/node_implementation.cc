@@ -364,16 +364,18 @@ void NodeImplementation::create(GroupId group, const std::vector<Member>& member
 // snapshot, and copies it.
 void NodeImplementation::backup(GroupId group, const std::string& folder, Done done) {
   const auto start = [&](Runtime& runtime, const Done& answer) {
-    const auto on_snapshot = [this, group, folder, answer](const Outcome& taken) {
-      const auto copy = [=, this](Runtime& open, const Done& saved) {
-        const auto copied = open.copy_snapshot(group, taken.position.index, folder, is_closing_);
-        saved(copied ? done_at(*copied) : refused(Refusal::kInvalid, copied.error().message));
-      };
-      if (taken.done()) {
-        copy_in_background(copy, answer);
-      } else {
+    const auto on_snapshot = [this, &runtime, group, folder, answer](const Outcome& taken) {
+      if (!taken.done()) {
         answer(taken);
+        return;
       }
+      const auto copy_to = runtime.prepare_copy(group, taken.position);
+      const auto copy = [=, this](Runtime& /*runtime*/, const Done& saved) {
+        const auto copied = copy_to(folder, is_closing_);
+        saved(copied ? done_at(taken.position)
+                     : refused(Refusal::kInvalid, copied.error().message));
+      };
+      copy_in_background(copy, answer);
     };
     const auto on_read = [&runtime, group, on_snapshot, answer](const Outcome& read,
                                                                 StateMachine*) {

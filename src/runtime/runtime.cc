@@ -338,24 +338,23 @@ void Runtime::snapshot(GroupId group, Done done) {
   parts_->inbox.post(RequestSnapshotTask{group, std::move(done)});
 }
 
-Result<LogPosition> Runtime::copy_snapshot(GroupId group, Index reaching, const std::string& to,
-                                           const std::atomic<bool>& cancelled) {
-  if (parts_->options.is_witness) {
-    return invalid("this node is a witness, and stores no state; use another member");
-  }
-  wal::SnapshotStore& snapshots = *parts_->storage.snapshots;
-  const auto all = snapshots.list(group);
-  QUORATE_RETURN_IF_ERROR(all);
-  if (all->empty() || all->back().index < reaching) {
-    return Error{ErrorCode::kNotFound, "the snapshot was deleted before the copy began; try again"};
-  }
-  const auto copied = snapshots.copy_out(group, all->back(), to, cancelled);
-  if (!copied && copied.error().code == ErrorCode::kCorrupt) {
-    parts_->inbox.post(CorruptSnapshotFound{{group, all->back()}});
-    return corrupt(copied.error().message + ", or try again when this node has replaced it");
-  }
-  QUORATE_RETURN_IF_ERROR(copied);
-  return all->back();
+Runtime::CopySnapshot Runtime::prepare_copy(GroupId group, const LogPosition& last) {
+  const auto held =
+      std::make_shared<std::shared_ptr<void>>(parts_->storage.snapshots->hold(group, last));
+  return [&parts = *parts_, group, last, held](const std::string& to,
+                                               const std::atomic<bool>& cancelled) -> Result<void> {
+    if (parts.options.is_witness) {
+      return invalid("this node is a witness, and stores no state; use another member");
+    }
+    auto copied = parts.storage.snapshots->copy_out(group, last, to, cancelled);
+    held->reset();
+    parts.workers.post_to_reader({GroupId{}, MaintainLog{}});  // also finishes postponed removals
+    if (!copied && copied.error().code == ErrorCode::kCorrupt) {
+      parts.inbox.post(CorruptSnapshotFound{{group, last}});
+      return corrupt(copied.error().message + ", or try again when this node has replaced it");
+    }
+    return copied;
+  };
 }
 
 void Runtime::delete_spare_segments() {

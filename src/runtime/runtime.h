@@ -90,10 +90,11 @@ class Runtime final : public PeerRequests {
   void handle_kind(std::uint64_t kind, RequestHandler handler) override;
   // Takes a snapshot of the current state. Refused as busy while another one is being written.
   void snapshot(GroupId group, Done done);
-  // Copies the newest snapshot to the new folder `to`, and returns its position. Fails if it does
-  // not cover the entry `reaching`. Blocks until the copy is durable, or `cancelled` becomes true.
-  Result<LogPosition> copy_snapshot(GroupId group, Index reaching, const std::string& to,
-                                    const std::atomic<bool>& cancelled);
+  // Returns a function that copies the snapshot at `last` to a new folder. It blocks until the copy
+  // is durable, or `cancelled` becomes true. The snapshot is not deleted before this call ends.
+  using CopySnapshot =
+      std::function<Result<void>(const std::string& to, const std::atomic<bool>& cancelled)>;
+  CopySnapshot prepare_copy(GroupId group, const LogPosition& last);
   void status(GroupId group, std::function<void(Result<Status>)> done);
   // Passes the status of all groups on this node to `done`.
   void statuses(std::function<void(std::vector<std::pair<GroupId, Status>>)> done);

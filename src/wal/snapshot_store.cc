@@ -518,20 +518,22 @@ Result<void> SnapshotStore::check_arrived(const IncomingSnapshot& incoming,
 
 // ---- Sending a snapshot
 
-Result<OutgoingSnapshot> SnapshotStore::send(GroupId group, const LogPosition& last) {
-  std::shared_ptr<void> hold;
-  {
-    const MutexLock lock{mutex_};
-    Sent& sent = sent_[path_of(group, last)];
-    hold = sent.by.lock();
-    if (hold == nullptr) {
-      hold = std::make_shared<char>();
-      sent.by = hold;
-    }
+std::shared_ptr<void> SnapshotStore::hold(GroupId group, const LogPosition& last) {
+  const MutexLock lock{mutex_};
+  Sent& sent = sent_[path_of(group, last)];
+  std::shared_ptr<void> held = sent.by.lock();
+  if (held == nullptr) {
+    held = std::make_shared<char>();
+    sent.by = held;
   }
+  return held;
+}
+
+Result<OutgoingSnapshot> SnapshotStore::send(GroupId group, const LogPosition& last) {
+  std::shared_ptr<void> held = hold(group, last);
   auto found = manifest(group, last);
   QUORATE_RETURN_IF_ERROR(found);
-  return OutgoingSnapshot{*this, std::move(*found), std::move(hold)};
+  return OutgoingSnapshot{*this, std::move(*found), std::move(held)};
 }
 
 // Continues the checksum of a file. Returns true at the end of the file. One call reads only a part

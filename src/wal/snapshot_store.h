@@ -187,6 +187,8 @@ class SnapshotStore {
 
   // ---- Sending a snapshot
 
+  // Postpones the removal of a snapshot while the result exists. Does not wait for the disk.
+  std::shared_ptr<void> hold(GroupId group, const LogPosition& last);
   // Opens a snapshot to send it. Returns kNotFound if it does not exist or was deleted.
   Result<OutgoingSnapshot> send(GroupId group, const LogPosition& last);
 

@@ -35,6 +35,10 @@ struct DriverLimits {
   Budgets budgets = {};
 };
 
+// How long a group without automatic snapshots keeps a snapshot at least, so that another member
+// can begin to fetch it. The next flush also waits, because it would replace the snapshot.
+inline constexpr Duration kSnapshotLifetime = std::chrono::seconds{20};
+
 struct SnapshotPolicy {
   // The bytes of commands between two automatic snapshots. The applier adds a random part of up to
   // a quarter, so that the members take their snapshots at different times. 0 disables automatic

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "runtime/common/actor_limits.h"
 #include "runtime/replica/output_mark.h"
 
 namespace quorate {
@@ -101,6 +102,9 @@ void Replica::await(LogPosition position, Completion completion) {
 void Replica::turn(DriverTurn& turn) {
   QUORATE_ASSERT(event_queues_ == &turn.event_queues);
   const bool due = wake_at_ <= turn.now;
+  if (wake_at_ == Instant::min() && raft().basic_status().snapshot > Index{}) {  // the first turn
+    snapshot_expires_at_ = turn.now + kSnapshotLifetime;
+  }
   WaitingRequests& requests = pending_work().requests;
   turn.output.clear();
   turn.encoded.clear();
@@ -152,6 +156,8 @@ RequestId Replica::assign_request_id(Event& event) {
 void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
   if (const auto* persisted = std::get_if<Persisted>(&pending.event)) {
     on_write_durable(persisted->number, turn);
+  } else if (std::holds_alternative<SnapshotTaken>(pending.event)) {
+    snapshot_expires_at_ = turn.now + kSnapshotLifetime;
   }
   const auto* append = received_body<Append>(pending.event);
   if (append != nullptr && !pending.entries.empty()) {
@@ -335,6 +341,7 @@ void Replica::carry_out(DriverTurn& turn) {
   report_applied_while_quiescent(at, turn);
   persist(turn);  // after the messages, because the write reuses their encoded entries
   feed_.deliver(id_, pending_work_->requests, turn);
+  expire_snapshot(at, turn);
   if (std::ranges::count(output.state_changes, StateChange::kRemoved) > 0) {
     pending_work_->requests.proposals().on_removed();
   }
@@ -365,6 +372,28 @@ void Replica::report_applied_while_quiescent(const BasicStatus& at, DriverTurn& 
       reported_applied_ != state_.applied) {
     Message answer{at.id, at.leader, at.term, raft::HeartbeatAnswer{}};
     send(answer, turn);
+  }
+}
+
+// A leader keeps its snapshot while a peer may need it. Otherwise, it would take snapshots again
+// and again for the groups that wait for their turn to be sent.
+void Replica::expire_snapshot(const BasicStatus& at, DriverTurn& turn) {
+  if (at.restoring && !at.stopped) {
+    snapshot_expires_at_ = turn.now + kSnapshotLifetime;
+  }
+  if (turn.now < snapshot_expires_at_) {
+    return;
+  }
+  const auto may_need_it = [](const PeerStatus& peer) {
+    return peer.pace != ProgressState::kReplicate;
+  };
+  if (at.stopped) {
+    snapshot_expires_at_ = kNever;
+  } else if (std::ranges::any_of(raft().status().peers, may_need_it)) {
+    snapshot_expires_at_ = turn.now + kSnapshotLifetime;
+  } else {
+    snapshot_expires_at_ = kNever;
+    turn.applier.push_back({id_, ExpireSnapshot{}});
   }
 }
 
@@ -454,7 +483,7 @@ std::size_t Replica::reads_waiting() const {
 
 Instant Replica::wake_at() const {
   const Instant deadline = pending_work_ == nullptr ? kNever : pending_work_->requests.deadline();
-  return std::min({wake_at_, deadline, feed_.next_stall_check()});
+  return std::min({wake_at_, deadline, feed_.next_stall_check(), snapshot_expires_at_});
 }
 
 void Replica::end(const std::string& why) {

@@ -155,6 +155,7 @@ class Replica {
   void carry_out(DriverTurn& turn);
   void send(Message& message, DriverTurn& turn);
   void report_applied_while_quiescent(const BasicStatus& at, DriverTurn& turn);
+  void expire_snapshot(const BasicStatus& at, DriverTurn& turn);
   void persist(DriverTurn& turn);
   void send_durable(DriverTurn& turn);
   void on_write_durable(WriteNumber number, DriverTurn& turn);
@@ -182,7 +183,8 @@ class Replica {
   EventQueues::Queue events_;
   std::uint64_t last_request_ = 0;
   WriteNumber durable_;
-  Instant wake_at_ = Instant::min();  // so the first turn sends a Tick to the core
+  Instant wake_at_ = Instant::min();      // so the first turn sends a Tick to the core
+  Instant snapshot_expires_at_ = kNever;  // when the applier may delete the newest snapshot
   Index configuration_index_;
   Index role_checked_at_;  // the last configuration that check_own_role() has checked
   NodeId leader_;

@@ -250,6 +250,8 @@ struct TakeSnapshot {
 struct RemakeSnapshot {
   LogPosition last;
 };
+// Deletes the files of the newest snapshot if the group takes no automatic snapshots.
+struct ExpireSnapshot {};
 // Replaces SnapshotPolicy::after_bytes for one group.
 struct SetSnapshotInterval {
   std::uint64_t bytes = 0;
@@ -257,7 +259,7 @@ struct SetSnapshotInterval {
 struct ApplierTask {
   GroupId group;
   std::variant<ApplyBatch, RestoreSnapshot, RunQuery, SnapshotEnded, HashEnded, TakeSnapshot,
-               RemakeSnapshot, SetSnapshotInterval, RemoveGroupTask>
+               RemakeSnapshot, ExpireSnapshot, SetSnapshotInterval, RemoveGroupTask>
       what;
 };
 

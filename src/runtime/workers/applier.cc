@@ -15,9 +15,6 @@
 namespace quorate {
 namespace {
 
-// The shortest time between a snapshot and the next flush. A flush allows the core to delete this
-// snapshot, but another member may still be fetching it.
-constexpr Duration kFlushDelayAfterSnapshot = std::chrono::seconds{20};
 // The pause between a failed snapshot and the next one. If the disk was full, an immediate attempt
 // would fail, too.
 constexpr Duration kSnapshotRetryDelay = std::chrono::seconds{10};
@@ -135,6 +132,7 @@ void Applier::handle(ApplierTask& task, GroupState& state) {
                         [&](SnapshotEnded& it) { on_snapshot_ended(group, state, it); },
                         [&](HashEnded& it) { on_hash_ended(group, state, it); },
                         [&](TakeSnapshot& it) { on_take_snapshot(group, state, it); },
+                        [&](ExpireSnapshot&) { on_expire_snapshot(group, state); },
                         [&](SetSnapshotInterval& it) { set_snapshot_interval(state, it.bytes); },
                         [&](RemoveGroupTask& it) { state.removal = std::move(it); },
                         [&](RemakeSnapshot& it) { on_remake_snapshot(group, state, it); }},
@@ -427,7 +425,7 @@ void Applier::on_snapshot_ended(GroupId group, GroupState& state, SnapshotEnded&
   }
   if (ended.made) {
     state.snapshot = ended.made->last;
-    state.next_flush = env_.now() + kFlushDelayAfterSnapshot;
+    state.next_flush = env_.now() + kSnapshotLifetime;
     return;
   }
   state.without_links = true;
@@ -510,6 +508,27 @@ void Applier::on_remake_snapshot(GroupId group, GroupState& state, RemakeSnapsho
   static_cast<void>(begin_snapshot(group, state));
 }
 
+// A state machine on disk needs no second copy of its state once that state is durable. The core
+// keeps the position of the snapshot, like that of a flush.
+void Applier::on_expire_snapshot(GroupId group, GroupState& state) {
+  if (state.after_bytes != 0 || state.snapshotting || !state.failure.empty()) {
+    return;
+  }
+  continue_on(flushers_, state, [this, group, &state] {
+    const auto kept = snapshots_.list(group);
+    if (!kept || kept->empty()) {
+      return;
+    }
+    const LogPosition last = kept->back();
+    if (last.index <= state.open_machine.at.last.index &&
+        flush(group, state, last.index) >= last.index) {
+      state.snapshot.reset();
+      state.without_links = true;
+      finish_({group, DeleteOlderSnapshots{{last.index.next(), last.term}}});
+    }
+  });
+}
+
 // A witness has no state to flush, so only snapshots can shorten its log.
 void Applier::set_snapshot_interval(GroupState& state, std::uint64_t bytes) {
   if (bytes == 0 && dynamic_cast<WitnessMachine*>(state.open_machine.machine.get()) != nullptr) {
@@ -556,8 +575,8 @@ void Applier::begin_flush(GroupId group, GroupState& state, Index reaching, cons
 }
 
 // A flush delays the commands of its group. So it is omitted if the state machine has persisted
-// the entry at `reaching` by itself.
-void Applier::flush(GroupId group, GroupState& state, Index reaching) {
+// the entry at `reaching` by itself. Returns the last durable entry, or 0 after an error.
+Index Applier::flush(GroupId group, GroupState& state, Index reaching) {
   StateMachine& machine = *state.open_machine.machine;
   state.last_flush_due = state.open_machine.at.last.index;
   auto at = persisted_state(machine);
@@ -569,11 +588,12 @@ void Applier::flush(GroupId group, GroupState& state, Index reaching) {
     fail(group, state,
          "flushing the state machine at " + describe(state.open_machine.at.last) + ": " +
              at.error().message);
-    return;
+    return {};
   }
   if (at->last.index > Index{}) {
     driver_.post(CoreEvent{group, SnapshotTaken{at->last.index}});
   }
+  return at->last.index;
 }
 
 // Begins a snapshot. If the state machine cannot begin it, also notifies the observer.

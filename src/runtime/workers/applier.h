@@ -105,6 +105,7 @@ class Applier {
   void on_hash_ended(GroupId group, GroupState& state, HashEnded& ended);
   void on_take_snapshot(GroupId group, GroupState& state, TakeSnapshot& take);
   void on_remake_snapshot(GroupId group, GroupState& state, RemakeSnapshot& remake);
+  void on_expire_snapshot(GroupId group, GroupState& state);
   using DueProposals = std::span<const PendingProposals::AppliedProposal>;
   void apply(GroupId group, GroupState& state, const ApplyBatch& batch, DueProposals& due);
   bool apply_commands(GroupId group, GroupState& state, std::vector<Command>& commands,
@@ -119,7 +120,7 @@ class Applier {
   void snapshot_if_due(GroupId group, GroupState& state);
   void flush_if_due(GroupId group, GroupState& state);
   void begin_flush(GroupId group, GroupState& state, Index reaching, const Done& done);
-  void flush(GroupId group, GroupState& state, Index reaching);
+  Index flush(GroupId group, GroupState& state, Index reaching);
   Result<void> begin_snapshot(GroupId group, GroupState& state);
   void fail(GroupId group, GroupState& state, const std::string& why, bool is_at_command = false);
   void report_work(MachineWork what, Instant since);
