@@ -18,10 +18,11 @@
 #include <quorate/node.h>
 
 #include <algorithm>
+#include <condition_variable>
 #include <filesystem>
 #include <iostream>
+#include <mutex>
 #include <sstream>
-#include <thread>
 
 #include "shard.h"
 
@@ -31,13 +32,35 @@ namespace {
 
 std::string text_of(const Outcome& outcome) { return outcome.done() ? "ok" : describe(outcome); }
 
+// Lets a thread wait until the members or the leader of a shard change.
+class Changes {
+ public:
+  void notify() {
+    const std::scoped_lock lock{mutex_};
+    has_changed_ = true;
+    changed_.notify_one();
+  }
+  // Returns false if nothing has changed between the previous call and `deadline`.
+  bool wait_until(std::chrono::steady_clock::time_point deadline) {
+    std::unique_lock lock{mutex_};
+    return changed_.wait_until(lock, deadline,
+                               [this] { return std::exchange(has_changed_, false); });
+  }
+
+ private:
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  bool has_changed_ = false;
+};
+
 // Adds the new member, waits until it has the data and votes, and then removes the old one. So the
 // shard never has fewer copies than before. After a failure, the move can be repeated.
-std::string move_shard(const Group& shard, NodeId from, const Member& to) {
+std::string move_shard(const Group& shard, NodeId from, const Member& to, Changes& changes) {
   if (from == to.id) {
     return "FROM and TO must be different nodes";
   }
-  for (int attempt = 0; attempt < 600; ++attempt) {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes{1};
+  do {
     const Result<GroupStatus> status = shard.status().get();
     if (!status) {
       return status.error().message;
@@ -49,13 +72,19 @@ std::string move_shard(const Group& shard, NodeId from, const Member& to) {
       if (const Outcome added = shard.add(to).get(); !added.done()) {
         return describe(added);
       }
-    } else if (std::ranges::count(status->voters, to.id) > 0 && status->old_voters.empty() &&
-               status->configuration_index <= status->committed) {
+    } else if (std::ranges::count(status->voters, to.id) > 0 && status->old_voters.empty()) {
+      // The next change must wait until this one is committed. A read waits for exactly that.
+      const auto applied = shard
+                               .read([](const Shard&) { return true; }, ReadKind::kLocal,
+                                     {.min_index = status->configuration_index})
+                               .get();
+      if (!applied) {
+        return describe(applied.outcome);
+      }
       const bool is_moved = std::ranges::count(status->members, from, &Member::id) == 0;
       return is_moved ? "ok" : text_of(shard.remove(from).get());
     }
-    std::this_thread::sleep_for(std::chrono::milliseconds{100});
-  }
+  } while (changes.wait_until(deadline));
   return "the new member has not caught up yet; repeat the move";
 }
 
@@ -71,7 +100,7 @@ std::string drop_shard(Node& node, const Database& db, GroupId id) {
   return "ok";
 }
 
-std::string answer(Node& node, const Database& db, const NodeOptions& options,
+std::string answer(Node& node, const Database& db, const NodeOptions& options, Changes& changes,
                    const std::string& line) {
   std::istringstream words{line};
   std::string verb;
@@ -105,7 +134,7 @@ std::string answer(Node& node, const Database& db, const NodeOptions& options,
   std::uint64_t from = 0;
   std::uint64_t to = 0;
   if (std::string address; verb == "move" && std::istringstream{rest} >> from >> to >> address) {
-    return move_shard(shard, NodeId{from}, {NodeId{to}, address});
+    return move_shard(shard, NodeId{from}, {NodeId{to}, address}, changes);
   }
   return "the commands are create, append, get, backup, join, move and drop; see shards.cc";
 }
@@ -117,13 +146,22 @@ void run(NodeOptions options) {
   options.groups = {};
   options.snapshot_after_bytes = 0;  // the state is on disk, so flush() can shorten the log
   options.apply_threads = 4;         // so that a slow shard does not delay the others
+  Changes changes;
+  options.on_event = [&changes](const NodeEvent& event) {
+    using enum NodeEvent::Kind;
+    if (event.kind == kMembers || event.kind == kRole) {
+      changes.notify();
+    } else if (event.kind == kMachineFailed || event.kind == kFenced || event.kind == kDiskFailed) {
+      std::cerr << event << '\n';
+    }
+  };
   const auto shards = [db](GroupId id) { return std::make_unique<Shard>(db, id); };
   Result<Node> node = Node::open(options, shards);
   if (!node) {
     throw std::runtime_error{node.error().message};
   }
   for (std::string line; std::getline(std::cin, line);) {
-    std::cout << answer(*node, db, options, line) << std::endl;
+    std::cout << answer(*node, db, options, changes, line) << std::endl;
   }
 }
 

@@ -58,6 +58,7 @@ struct MachineUnderTest {
 //   position-goes-with-the-state  after a restart, the state is the one at the position that open()
 //                                 returns
 //   flush-keeps-the-state         flush() makes the whole state survive a restart
+//   empty-batch-has-a-position    the position of an empty batch survives a restart, too
 //   does-not-throw                no function throws or returns an error
 //
 // If these checks pass, and the state is on disk, the suite then simulates a `kill -9` at many
@@ -66,8 +67,8 @@ struct MachineUnderTest {
 //
 //   opens-after-a-crash           open() succeeds, even after another crash during the recovery
 //   position-is-atomic            the state is the one at the position that open() returns
-//   persisted-survives-a-crash    open() returns at least the position that persisted() has
-//   returned flush-survives-a-crash        open() returns at least the position of the last flush()
+//   persisted-survives-a-crash    open() returns at least the last answer of persisted()
+//   flush-survives-a-crash        open() returns at least the position of the last flush()
 //
 // The suite does not simulate a power failure, so it cannot find a missing fsync(). It compares
 // states only by hash() and by the results of commands. docs/library/conformance.md lists all

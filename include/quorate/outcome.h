@@ -8,7 +8,6 @@
 #pragma once
 
 #include <cstdint>
-#include <iosfwd>
 #include <optional>
 #include <string>
 #include <type_traits>
@@ -66,11 +65,6 @@ struct Outcome {
 };
 // Returns a text for logs, such as `refused: not leader, n2 leads`.
 QUORATE_API std::string describe(const Outcome& outcome);
-// Prints this text.
-template <class Char, class Traits>
-auto& operator<<(std::basic_ostream<Char, Traits>& out, const Outcome& outcome) {
-  return out << describe(outcome);
-}
 
 // How recent the state is that a read sees (docs/library/reads.md).
 enum class ReadKind : std::uint8_t {

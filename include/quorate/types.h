@@ -91,6 +91,14 @@ struct LogPosition {
 // Returns `index/term`, such as `300/4`.
 QUORATE_API std::string describe(const LogPosition& position);
 
+// Prints each type that has a function describe(), such as Outcome, GroupStatus, Health or
+// NodeEvent.
+template <class Char, class Traits, class T>
+  requires requires(const T& value) { describe(value); }
+auto& operator<<(std::basic_ostream<Char, Traits>& out, const T& value) {
+  return out << describe(value);
+}
+
 // Identifies a request. The caller chooses the id, and the answer repeats it.
 using RequestId = Identifier<struct RequestTag>;
 

@@ -180,6 +180,21 @@ class MachineSuite {
     findings_.expect(
         subject.opened == persisted, check,
         "open() returned '" + subject.opened + "' after a flush of '" + persisted + "'");
+    if (subject.opened == persisted) {
+      expect_position_of_empty_batch(subject);
+    }
+  }
+
+  // A node passes an empty batch for entries that are no commands, such as that of a new leader.
+  void expect_position_of_empty_batch(Subject& subject) {
+    const std::string position = position_at(++subject.applied);
+    subject.apply({});
+    value_of("flush()", subject.machine().flush());
+    subject.restart();
+    findings_.expect(subject.opened == position, "empty-batch-has-a-position",
+                     "open() returned '" + subject.opened +
+                         "' after a flush of the empty batch at '" + position +
+                         "'. apply() must store the position even without commands");
   }
 
   void expect_state_of_its_position(const char* check, Subject& subject) {

@@ -257,6 +257,17 @@ TEST_F(ConformanceTest, ReportsAFlushWithoutEffect) {
   EXPECT_EQ(failures_of<Lazy>(), std::vector<std::string>{"flush-keeps-the-state"});
 }
 
+TEST_F(ConformanceTest, ReportsAStateMachineThatIgnoresEmptyBatches) {
+  struct Hasty : DurableSum {
+    using DurableSum::DurableSum;
+    Result<void> apply(std::span<const Command> batch, std::string_view position,
+                       std::vector<Result<std::string>>& results) override {
+      return batch.empty() ? Result<void>{} : DurableSum::apply(batch, position, results);
+    }
+  };
+  EXPECT_EQ(failures_of<Hasty>(), std::vector<std::string>{"empty-batch-has-a-position"});
+}
+
 TEST_F(ConformanceTest, ReportsANewStateMachineThatIsNotEmpty) {
   struct Full : DurableSum {
     using DurableSum::DurableSum;
