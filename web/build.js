@@ -7,6 +7,11 @@ import { build } from "vite";
 
 const hashOf = (text) => `'sha256-${createHash("sha256").update(text).digest("base64")}'`;
 
+// Turns each warning into an error, such as that about a circle of imports.
+function fail(warning) {
+  throw new Error(warning.message);
+}
+
 async function buildPage(page) {
   const { output } = await build({
     configFile: false,
@@ -17,7 +22,7 @@ async function buildPage(page) {
       target: "es2022",
       modulePreload: false,
       cssCodeSplit: false,
-      rollupOptions: { input: `${page}/main.ts` },
+      rollupOptions: { input: `${page}/main.ts`, onwarn: fail },
     },
   });
   const script = output.find((file) => file.type === "chunk").code;

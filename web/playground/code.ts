@@ -1,7 +1,8 @@
 // Shows the code of the core that is behind an event, and the change that a planted bug makes.
 import { html, say } from "../common/page";
+import { ruleOf, sourceOf } from "../run/phrases";
 import type { RunEvent } from "../run/run";
-import { describe, ruleOf, sourceOf } from "../run/words";
+import { describe } from "../run/words";
 import type { Code } from "./core";
 import { openDialog } from "./dialog";
 

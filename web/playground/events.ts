@@ -5,7 +5,7 @@ import { type RunEvent, firstFrom } from "../run/run";
 import { type Step, listOfSteps, stepsOf } from "../run/steps";
 import { describe } from "../run/words";
 import { Logs } from "../timeline/logs";
-import { storyOf } from "../timeline/story";
+import { storyOf } from "../timeline/stories";
 import { meaningOf } from "../timeline/violations";
 import { sourcesOfEvent } from "./code";
 import type { Player } from "./player";

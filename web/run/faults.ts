@@ -1,7 +1,7 @@
 // Describes the faults of the simulator, of the lab suite and of the playground.
 import { say } from "../common/page";
-import { type RunEvent, type TraceRecord, entryOf, isCrash, nodesOfFault } from "./run";
-import { describe, formatDuration, formatSeconds, listOf, namesOf } from "./words";
+import { formatDuration, listOf, namesOf } from "./phrases";
+import { type TraceRecord, nodesOfFault } from "./run";
 
 // By the name of a fault: its sentence in English and in Chinese. $A stands for the node, and $B for its peer.
 const FAULTS: Record<string, [string, string]> = {
@@ -81,32 +81,7 @@ export function describeFault(fault: TraceRecord): string {
   return duration ? text + say(` This lasts ${duration}.`, `持续 ${duration}。`) : text;
 }
 
-// Groups the faults that do the same to the same nodes.
-export function groupFaults(faults: RunEvent[]): RunEvent[][] {
-  const groups = new Map<string, RunEvent[]>();
-  faults.forEach((fault) => entryOf(groups, describeKindOfEvent(fault), () => []).push(fault));
-  return [...groups.values()];
-}
-
-// Returns one sentence for a result of groupFaults().
-export function describeRepeatedFault(group: RunEvent[]): string {
-  if (group.length === 1) {
-    return describe(group[0]).text;
-  }
-  const [text, last] = [describeKindOfEvent(group[0]).slice(0, -1), formatSeconds(group.at(-1)!.time)];
-  const sum = group.reduce((sum, { time, until = time }) => sum + until - time, 0);
-  const total = sum > 0 && hasDuration(group[0].record) ? formatSeconds(sum) : "";
-  return say(
-    `${text} (${group.length} times until ${last}${total && `, for ${total} in all`}).`,
-    `${text}（到 ${last} 为止共 ${group.length} 次${total && `，合计 ${total}`}）。`,
-  );
-}
-
-function describeKindOfEvent(fault: RunEvent): string {
-  return isCrash(fault) ? describe(fault).text : describeKind(fault.record);
-}
-
-function describeKind(fault: TraceRecord): string {
+export function describeKind(fault: TraceRecord): string {
   return fault.links
     ? describeLinks(fault)
     : fill(FAULTS[fault.name] ?? [`A fault begins: ${fault.name}.`, `故障开始：${fault.name}。`], fault);

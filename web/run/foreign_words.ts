@@ -1,7 +1,7 @@
 // Describes the events of other programs, where the sentences about Quorate (words.ts) would claim too much.
 import { say } from "../common/page";
+import { type Sentence, namesOf, sentence } from "./phrases";
 import { type RunEvent, effectOf, stateAfter } from "./run";
-import { type Sentence, namesOf, sentence } from "./words";
 
 const RPCS: Record<string, string> = {
   append: "AppendEntries",

@@ -1,9 +1,10 @@
 // Shows events as a list of numbered sentences. The diagram shows the same numbers.
 import { html, say } from "../common/page";
 import { isTimeout, lastContactBefore } from "./causes";
+import { formatDuration, nameOfRange, parsePosition, sourceOf } from "./phrases";
 import { type RunEvent, type TraceRecord, isFault, isForeign } from "./run";
 import "./steps.css";
-import { describe, formatDuration, nameOfRange, parsePosition, sourceOf } from "./words";
+import { describe } from "./words";
 
 export interface Step {
   event: RunEvent;

@@ -1,7 +1,7 @@
 // Shows the fields of an event, and the logs of all nodes after it.
 import { classOfTerm, html, say } from "../common/page";
+import { parsePosition } from "../run/phrases";
 import type { RunEvent, TraceRecord } from "../run/run";
-import { parsePosition } from "../run/words";
 import type { Logs, NodeState } from "./logs";
 
 const SHOWN_ENTRIES = 8;

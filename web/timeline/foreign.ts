@@ -3,8 +3,8 @@
 // Each record has the field `line`. A state line becomes the effects of the message that has caused it, or else an
 // event of its own. These events exist only here: `state`, `send` and `end`.
 import { say } from "../common/page";
+import { isOlderLog, parsePosition } from "../run/phrases";
 import { Run, type TraceRecord } from "../run/run";
-import { isOlderLog, parsePosition } from "../run/words";
 import { type Line, type Report, type Part, keyOfRequest, parseLines } from "./foreign_lines";
 import type { Entry } from "./logs";
 import type { Halt, Test, TextLine } from "./test_output";

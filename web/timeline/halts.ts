@@ -1,7 +1,7 @@
 // Explains a panic or a deadlock of another program with the last events of its server.
 import { say } from "../common/page";
+import { joinSentences, listOf, parsePosition } from "../run/phrases";
 import { type Run, type RunEvent, effectOf, findBack, isCrash, isRestart, stateAfter } from "../run/run";
-import { joinSentences, listOf, parsePosition } from "../run/words";
 import type { ForeignTrace } from "./foreign";
 import type { Mistake } from "./mistakes";
 import type { Halt } from "./test_output";

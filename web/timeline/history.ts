@@ -1,4 +1,5 @@
 // History: what all nodes have done before an event. The rules in mistakes.ts compare the event with it.
+import { nameOfEntries, parsePosition } from "../run/phrases";
 import {
   type Message,
   type RunEvent,
@@ -9,7 +10,6 @@ import {
   isForeign,
   stateAfter,
 } from "../run/run";
-import { nameOfEntries, parsePosition } from "../run/words";
 import type { Entry, Logs } from "./logs";
 
 export class History {

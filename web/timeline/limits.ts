@@ -1,7 +1,7 @@
 // Explains the failures of the course's tests that break no rule of Raft, such as too many RPCs or too large a log.
 import { say } from "../common/page";
+import { parsePosition } from "../run/phrases";
 import { type Run, type RunEvent, effectOf, isRestart } from "../run/run";
-import { parsePosition } from "../run/words";
 import type { ForeignTrace } from "./foreign";
 import type { Mistake } from "./mistakes";
 

@@ -3,8 +3,8 @@
 // A record names only the last entry of a log. This is enough, because two logs that have the same entry also have
 // the same entries before it (Raft paper, 5.3), and each term's entries follow the log with which its leader began.
 // Another program may break this property, so a foreign trace contains all entries.
+import { parsePosition } from "../run/phrases";
 import { type Run, type RunEvent, effectOf, firstFrom } from "../run/run";
-import { parsePosition } from "../run/words";
 
 export interface NodeState {
   node: number;

@@ -1,14 +1,14 @@
 // The timeline: a page that shows one recorded run. `quorate-lab` appends a run, or the output of another program, to a
 // copy of this page. The user can also drop such output on the page.
 import { type Child, header, html, say } from "../common/page";
-import { listOf } from "../run/words";
-import { Timeline } from "./view";
+import { listOf } from "../run/phrases";
 import { type ForeignTrace, translate } from "./foreign";
 import type { Part } from "./foreign_lines";
 import "./style.css";
 import { type Summary, summarize, viewOfSummary } from "./summary";
 import { MAX_LINES, type OutputFile, type Test, readTests, readTraces } from "./test_output";
 import { blobOf, unpack } from "./unpack";
+import { Timeline } from "./view";
 
 const LISTED_LINES = 5;
 

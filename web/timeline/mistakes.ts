@@ -4,8 +4,9 @@
 // look only at the first group. For a foreign trace, the page calls a finding proven, so a rule must accept everything
 // that a correct Raft may do, or else mark its finding as a suspicion.
 import { say } from "../common/page";
+import { endOfLog, isOlderLog, nameOfEntries, parsePosition } from "../run/phrases";
 import { type RunEvent, effectOf, findBack, isCrash, isForeign, isRestart, stateAfter } from "../run/run";
-import { endOfLog, isOlderLog, nameOfEntries, parsePosition, votersOf, votesBefore } from "../run/words";
+import { votersOf, votesBefore } from "../run/words";
 import type { Part } from "./foreign_lines";
 import { History, candidateOf, messagesLeaving } from "./history";
 import type { Logs } from "./logs";

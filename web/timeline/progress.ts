@@ -1,6 +1,13 @@
 // Explains a lack of progress: says for each term of an interval why it has brought no commit.
 import { say } from "../common/page";
-import { describeRepeatedFault, groupFaults } from "../run/faults";
+import {
+  formatDuration,
+  formatSeconds,
+  isOlderLog,
+  joinSentences,
+  namesOf,
+  parsePosition,
+} from "../run/phrases";
 import {
   type Run,
   type RunEvent,
@@ -12,23 +19,10 @@ import {
   stateAfter,
 } from "../run/run";
 import type { Step } from "../run/steps";
-import {
-  describe,
-  formatDuration,
-  formatSeconds,
-  isOlderLog,
-  joinSentences,
-  namesOf,
-  parsePosition,
-  votersOf,
-} from "../run/words";
-import type { Story } from "./story";
+import { describe, votersOf } from "../run/words";
+import { describeRepeatedFault, groupFaults } from "./repeated_faults";
+import type { Interval, Story } from "./story";
 import { medianOf } from "./suspicions";
-
-export interface Interval {
-  from: number;
-  until: number;
-}
 
 interface Term {
   number: number;

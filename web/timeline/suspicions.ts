@@ -3,6 +3,7 @@
 // A trace shows neither timers nor the scheduler, so a slow machine can cause the same symptoms as a bug. The limits
 // come from the trace itself. Quorate's own runs are not checked: their timeouts adapt, and their nodes are paused.
 import { say } from "../common/page";
+import { endOfLog, formatDuration, isOlderLog, namesOf, parsePosition } from "../run/phrases";
 import {
   type Run,
   type RunEvent,
@@ -14,7 +15,6 @@ import {
   isRestart,
   stateAfter,
 } from "../run/run";
-import { endOfLog, formatDuration, isOlderLog, namesOf, parsePosition } from "../run/words";
 import type { Part } from "./foreign_lines";
 import type { Logs } from "./logs";
 import {

@@ -1,14 +1,16 @@
 // Timeline: the view of one recorded run.
 import { type Child, header, html, say } from "../common/page";
 import { causesOf } from "../run/causes";
+import { formatDuration, joinSentences, namesOf } from "../run/phrases";
 import { type RunEvent, firstFrom } from "../run/run";
 import { type Step, listOfSteps, stepsOf } from "../run/steps";
-import { describe, formatDuration, joinSentences, namesOf } from "../run/words";
+import { describe } from "../run/words";
 import { Chart } from "./chart";
 import { listOfFields, tableOfLogs } from "./details";
 import { Filters } from "./filters";
 import { Logs } from "./logs";
-import { type Story, storiesOf, violationOf } from "./story";
+import { storiesOf, violationOf } from "./stories";
+import type { Story } from "./story";
 import { type Recording, STEP_MICROS } from "./unpack";
 
 const LISTED_EVENTS = 40;

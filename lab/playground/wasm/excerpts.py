@@ -4,7 +4,7 @@ import re
 import sys
 from pathlib import Path
 
-# The key is a topic of web/run/words.ts. It may be followed by the kind and the name of a record of the event. The
+# The key is a topic of web/run/phrases.ts. It may be followed by the kind and the name of a record of the event. The
 # value is a file of src/raft, a function, and a part of one of its lines.
 PLACES = {
     "preVote": ("roles.cc", "become_pre_candidate", "PreVote{"),
