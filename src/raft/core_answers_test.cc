@@ -155,6 +155,8 @@ TEST(Answers, ASnapshotThatDidNotArriveIsSentAgain) {
   member.snapshot_failed(3);
   EXPECT_EQ(member.sent<InstallSnapshot>(3).size(), 1U);
   member.pass(options.resend_timeout);
+  EXPECT_EQ(member.sent<InstallSnapshot>(3).size(), 1U) << "member 3 may be down";
+  member.beat(3);
   EXPECT_EQ(member.sent<InstallSnapshot>(3).size(), 2U);
 }
 

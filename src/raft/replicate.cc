@@ -75,7 +75,9 @@ bool append_once(Core& core, Leader& leader, Progress& peer, Index last, Output&
   const bool prefers_snapshot =
       core.options.snapshot_for_empty_peers && before == Index{} && core.log.snapshot() > Index{};
   if (!term || prefers_snapshot) {
-    return peer.request_room(kSnapshots) && send_snapshot(core, leader, peer, output);
+    // A snapshot can be expensive to take, so a peer that is down must first answer a heartbeat.
+    const bool is_up = core.now < peer.heard() + core.options.election_timeout;
+    return is_up && peer.request_room(kSnapshots) && send_snapshot(core, leader, peer, output);
   }
   if (peer.next() > last || peer.suspect()) {
     return send_append_without_entries(core, leader, peer, {before, *term}, output);
