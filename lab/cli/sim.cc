@@ -77,7 +77,9 @@ simenv::RunReport run_nodes(const Arguments& arguments, std::uint64_t seed) {
     setup.pause *= kQuietPauses;
     // Lowers the snapshot thresholds, too. Otherwise, a node would rarely need a snapshot.
     setup.snapshot_after_bytes /= kQuietPauses;
-    setup.core.compaction_tail /= kQuietPauses;
+    if (setup.core.compaction_tail != raft::kUnlimitedTail) {
+      setup.core.compaction_tail /= kQuietPauses;
+    }
   }
   setup.uses_tls = arguments.tls;
   setup.only_requests = all_or(arguments.requests);

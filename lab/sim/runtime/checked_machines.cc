@@ -1,5 +1,6 @@
 #include "lab/sim/runtime/checked_machines.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -71,19 +72,21 @@ class CheckedMachines::Checked final : public StateMachine,
   }
 
   Result<std::string> open() override {
+    QUORATE_RETURN_IF_ERROR(fail_if_broken());
     return call("open()", [&] { return inner_->open(); });
   }
   Result<void> apply(std::span<const Command> batch, std::string_view position,
                      std::vector<Result<std::string>>& results) override {
     return call_on_applier("apply()", [&] {
       delay_main_group();
-      return inner_->apply(batch, position, results);
+      return inner_->apply(batch, position, results).and_then([&] { return fail_if_broken(); });
     });
   }
   Result<FinishSnapshot> snapshot(const std::string& folder) override {
     return call_on_applier("snapshot()", [&] { return inner_->snapshot(folder); });
   }
   Result<void> restore(const std::string& folder, std::string_view position) override {
+    QUORATE_RETURN_IF_ERROR(fail_if_broken());
     return call("restore()", [&] {
       delay_main_group();
       delay_side_group();
@@ -115,6 +118,16 @@ class CheckedMachines::Checked final : public StateMachine,
     if (group_ == kSimulatedGroup && node_.delay > Duration{0}) {
       host_.busy(node_.delay);
     }
+    while (group_ == kSimulatedGroup && node_.hangs && host_.up()) {
+      host_.busy(kRestoreStep);
+    }
+  }
+  Result<void> fail_if_broken() {
+    if (group_ != kSimulatedGroup || !node_.is_broken) {
+      return {};
+    }
+    node_.has_failed = true;
+    return invalid("the state machine is broken");
   }
   // Delays neither the start nor the stop of a node, because these wait for all groups.
   void delay_side_group() {
@@ -162,12 +175,41 @@ void CheckedMachines::add_to(Faults& faults, World& world) {
     delay = fault.random.between(Duration{1000}, Duration{50'000});
     world.after(fault.length, [&delay] { delay = Duration{0}; });
   });
+  if (setup_.priorities) {
+    faults.add("hanging state machine", 2, [this, &world](Faults::Fault& fault) {
+      const std::size_t i = fault.victim->index();
+      set_hanging(i, true);
+      world.after(fault.random.between(fault.length, fault.length + kMaxRestoreDuration),
+                  [this, i] { nodes_[i].hangs &= is_healed_; });  // a later check may hang it
+    });
+  }
 }
 
-void CheckedMachines::heal() {
+bool CheckedMachines::does_any_hang() const {
+  return std::ranges::any_of(nodes_, &NodeState::hangs);
+}
+
+void CheckedMachines::on_replaced(std::size_t machine) {
+  nodes_[machine].is_broken = false;
+  ++report_.counts[std::exchange(nodes_[machine].has_failed, false) ? "failed replica removed"
+                                                                    : "healthy replica removed"];
+}
+
+void CheckedMachines::repair(World& world, std::size_t machine) {
+  nodes_[machine].is_broken = false;
+  if (std::exchange(nodes_[machine].has_failed, false)) {
+    Machine& host = *world.machines()[machine];
+    host.kill();
+    world.start_after(kRestoreStep, host);
+  }
+}
+
+void CheckedMachines::heal(World& world) {
   is_healed_ = true;
-  for (NodeState& node : nodes_) {
-    node.delay = Duration{0};
+  for (std::size_t i = 0; i < nodes_.size(); ++i) {
+    nodes_[i].delay = Duration{0};
+    nodes_[i].hangs = false;
+    repair(world, i);
   }
 }
 

@@ -1,6 +1,6 @@
-// CheckedMachines: creates the state machines of a simulated cluster, and makes them slow at times.
-// It checks the promises of state_machine.h: the calls of one state machine never overlap, and a
-// node applies at most ClusterSetup::apply_threads groups at a time.
+// CheckedMachines: creates the state machines of a simulated cluster, and makes them slow, hang or
+// fail. It checks the promises of state_machine.h: the calls of one state machine never overlap,
+// and a node applies at most ClusterSetup::apply_threads groups at a time.
 #pragma once
 
 #include <cstddef>
@@ -19,14 +19,28 @@ class CheckedMachines {
 
   std::unique_ptr<StateMachine> make(Machine& host, env::Files& files, GroupId group);
   void add_to(Faults& faults, World& world);
-  // Ends all delays.
-  void heal();
+  // Ends all delays and failures.
+  void heal(World& world);
+
+  // ---- The state machine of the main group on one machine
+
+  void set_hanging(std::size_t machine, bool hangs) { nodes_[machine].hangs = hangs; }
+  [[nodiscard]] bool does_any_hang() const;
+  // Makes open(), restore() and apply() fail, so that the replica stops.
+  void make_broken(std::size_t machine) { nodes_[machine].is_broken = true; }
+  // Ends the failures, because the node has removed the replica.
+  void on_replaced(std::size_t machine);
+  // Ends the failures, and restarts the node if its replica has stopped.
+  void repair(World& world, std::size_t machine);
 
  private:
   class Checked;
   struct NodeState {
     Duration delay{0};         // how long the main group needs for a batch or a restore
     std::size_t applying = 0;  // the running calls that count against `apply_threads`
+    bool hangs = false;
+    bool is_broken = false;
+    bool has_failed = false;  // a call has failed because of `is_broken`
   };
 
   std::unique_ptr<StateMachine> make_unchecked(env::Files& files, GroupId group);

@@ -141,6 +141,10 @@ class Run {
       options.log.segment_bytes = setup_.segment_bytes;
       options.snapshots.after_bytes = setup_.snapshot_after_bytes;
       options.log.max_segments = setup_.max_segments;
+      if (setup_.keeps_whole_log) {
+        options.core.compaction_tail = raft::kUnlimitedTail;
+        options.log.max_segments = UINT32_MAX;
+      }
       options.limits.budgets = setup_.budgets;
       options.limits.budgets.are_checked = true;
       options.apply_threads = setup_.apply_threads;
@@ -433,7 +437,7 @@ class Run {
 
   void heal() {
     faults_.stop();
-    state_machines_.heal();
+    state_machines_.heal(world_);
     disks_.heal();
     groups_.stop();
     membership_.stop();
@@ -497,6 +501,10 @@ class Run {
 
   LivenessCheck::Cluster liveness_callbacks() {
     const auto write = [this](Machine& machine, const std::function<void()>& succeeded) {
+      if (state_machines_.does_any_hang()) {  // it may be elected, and then needs seconds to notice
+        succeeded();
+        return;
+      }
       propose(*node(machine.index()), last_write(), RequestRoute::kThisMember,
               [succeeded](const Outcome& outcome) {
                 if (outcome.done()) {
@@ -642,7 +650,25 @@ class Run {
     if (status && !world_.run_until(leads, std::chrono::minutes{2})) {
       report_.note("the voter with the highest priority does not become the leader:" +
                    describe_nodes());
+    } else if (status && status->configuration.voters.size() > 1) {
+      expect_one_handover(status->configuration.voters.back());
     }
+  }
+
+  // Lets the state machine of the preferred leader hang. It must hand over, and never lead again.
+  void expect_one_handover(NodeId preferred) {
+    state_machines_.set_hanging(preferred.value() - 1, true);
+    const auto write = std::make_shared<LastWrite>();
+    propose_last_write(write);
+    const auto has_left = [&] { return observer_.leader() != preferred; };
+    if (!world_.run_until(has_left, std::chrono::minutes{1})) {
+      report_.note("a leader whose state machine hangs does not hand over:" + describe_nodes());
+    } else if (world_.run_until(std::not_fn(has_left), kConvergence) &&
+               !is_timeout_too_short(setup_.core, setup_.delays)) {
+      report_.note("a member whose state machine hangs leads again:" + describe_nodes());
+    }
+    state_machines_.set_hanging(preferred.value() - 1, false);
+    world_.run_for(std::chrono::seconds{1});
   }
 
   // Kills the leader or cuts its links, unless the group needs it for a majority. The other nodes
@@ -767,7 +793,8 @@ class Run {
   std::vector<Machine*> machines_;
   World world_;
   DiskFaults disks_;
-  GroupFaults groups_{world_, members_, report_, [this](std::size_t i) { return node(i); }};
+  GroupFaults groups_{world_, members_, state_machines_, report_,
+                      [this](std::size_t i) { return node(i); }};
   MembershipFaults membership_{world_, members_, report_,
                                [this](const auto& ask) { for_each_node(ask); }};
   Faults faults_;

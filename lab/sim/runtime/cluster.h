@@ -36,13 +36,17 @@ struct ClusterSetup {
   bool typed = false;
   // One node is a witness. If data is damaged during the run, it is the data of this node.
   bool witness = false;
-  // Each member has its id as its priority, so the voter with the highest id must lead.
+  // Each member has its id as its priority, so the voter with the highest id must lead, unless its
+  // state machine hangs.
   bool priorities = false;
-  // The nodes remove groups, and join them again (group_faults.h).
+  // The nodes remove groups and failed replicas, and join them again (group_faults.h).
   bool group_faults = false;
   // The nodes run more groups, which restore slowly (side_groups.h). Requires: no disk is damaged.
   bool side_groups = false;
   std::size_t apply_threads = 1;
+  // The budget of the log suffices for the whole run, so no member may need a snapshot. Requires:
+  // no disk is damaged, and no node removes the group.
+  bool keeps_whole_log = false;
   // Any node accepts requests, and forwards them to the leader.
   bool through_leader = false;
   // Bits in the log of one node are flipped during the run, except in the last write, because

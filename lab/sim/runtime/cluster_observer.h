@@ -43,6 +43,9 @@ class ClusterObserver final : public RuntimeObserver {
         bug("two leaders in one term: " + name_of_node(first) + " and " + describe(at));
       }
     }
+    if (what == StateChange::kSnapshotInstalled && setup_.keeps_whole_log) {
+      bug("a member has needed a snapshot, although the log has room: " + describe(at));
+    }
     counts_["snapshot installed"] += what == StateChange::kSnapshotInstalled ? 1 : 0;
     counts_["quiescent group"] += what == StateChange::kBecameQuiescent ? 1 : 0;
   }

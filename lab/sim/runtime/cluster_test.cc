@@ -152,13 +152,18 @@ TEST(Cluster, UnderFaultsAWitnessCausesNoLoss) {
 }
 
 TEST(Cluster, AfterFaultsTheVoterWithTheHighestPriorityLeads) {
-  run_seeds_with(&ClusterSetup::priorities);
+  EXPECT_GT(run_seeds_with(&ClusterSetup::priorities)["hanging state machine"], 0U);
+}
+
+TEST(Cluster, UnderFaultsNoMemberNeedsASnapshotWhileTheLogHasRoom) {
+  run_seeds_with(&ClusterSetup::keeps_whole_log);
 }
 
 TEST(Cluster, UnderFaultsGroupsAreRemovedAndJoinedAgain) {
   Counts counts = run_seeds_with(&ClusterSetup::group_faults);
   EXPECT_GT(counts["removed group"], 0U);
   EXPECT_GT(counts["group joined again"], 0U);
+  EXPECT_GT(counts["failed replica removed"], 0U);
 }
 
 TEST(Cluster, UnderFaultsTheCallsOfAStateMachineNeverOverlap) {

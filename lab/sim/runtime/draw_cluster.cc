@@ -72,6 +72,11 @@ ClusterSetup draw_cluster(std::uint64_t seed, bool needs_disk_faults) {
   if (setup.side_groups && random.one_in(2)) {
     draw_budgets(setup, random);
   }
+  // A node keeps its entries until its budget is used up. The other runs transfer more snapshots.
+  if (random.one_in(3)) {
+    setup.core.compaction_tail = raft::kUnlimitedTail;
+    setup.keeps_whole_log = trouble > 4 && !setup.group_faults && !setup.side_groups;
+  }
   return setup;
 }
 

@@ -19,6 +19,7 @@ void GroupFaults::add_to(Faults& faults, bool with_rejoins) {
   if (with_rejoins) {
     faults.add("node that leaves the group", 4,
                [this](Faults::Fault& fault) { leave(fault.victim->index(), kAttemptsToLeave); });
+    faults.add("broken state machine", 3, [this](Faults::Fault& fault) { break_replica(fault); });
   }
 }
 
@@ -54,6 +55,30 @@ void GroupFaults::end_group(Runtime& node, GroupId group) {
   });
 }
 
+// Lets the state machine fail, in half of the cases at a restart, and then replaces the replica.
+// The node gets another group, which must start nevertheless.
+void GroupFaults::break_replica(Faults::Fault& fault) {
+  const std::size_t i = fault.victim->index();
+  fault.happened = node_(i) != nullptr;
+  if (!fault.happened) {
+    return;
+  }
+  Members alone;
+  alone.set(members_.all()[i]);
+  last_group_ = GroupId{last_group_.value() + 1};
+  node_(i)->create(last_group_, alone, ignore_outcome);
+  machines_.make_broken(i);
+  if (fault.random.one_in(2)) {
+    world_.after(kBetweenAttemptsToLeave, [this, &host = *fault.victim] {
+      host.kill();
+      world_.start_after(Duration{1}, host);
+    });
+  }
+  const Duration failing = 3 * kBetweenAttemptsToLeave;
+  world_.after(failing, [this, i] { leave(i, kAttemptsToLeave); });
+  world_.after(failing + fault.length, [this, i] { machines_.repair(world_, i); });
+}
+
 // Removes the node from the members. As soon as the node knows this, it deletes its log.
 void GroupFaults::leave(std::size_t i, int attempts) {
   Runtime* const one = node_(i);
@@ -64,6 +89,9 @@ void GroupFaults::leave(std::size_t i, int attempts) {
   one->status(kSimulatedGroup, [this, one, i, attempts](const Result<Status>& status) {
     const Term term = status ? status->at.term : Term{};
     one->remove(kSimulatedGroup, false, [this, i, attempts, term](const Outcome& outcome) {
+      if (outcome.done()) {
+        machines_.on_replaced(i);
+      }
       world_.after(kBetweenAttemptsToLeave, [this, i, attempts, term, done = outcome.done()] {
         if (done) {
           join_again(i, term);

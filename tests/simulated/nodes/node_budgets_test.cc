@@ -148,7 +148,7 @@ class GroupsWithBudgets : public SimulatedNodes {
   Budgets budgets_;
   std::uint32_t max_segments_ = 1000;
   std::uint64_t max_uncommitted_bytes_ = Options{}.max_uncommitted_bytes;
-  std::uint64_t compaction_tail_ = Options{}.compaction_tail;
+  std::uint64_t compaction_tail_ = core_options().compaction_tail;
   Duration between_rounds_{0};
   bool is_on_disk_ = false;
   std::set<std::pair<NodeId, GroupId>> failing_commands_;

@@ -149,8 +149,7 @@ TEST_F(ReplicaStarterTest, AnIntactGroupStartsAndAGroupWithoutItsSnapshotIsFence
   EXPECT_EQ(std::get<FenceReplica>(tasks.at(1)).group, kTwo);
 }
 
-TEST_F(ReplicaStarterTest, NoGroupStartsIfAnotherOneCannotStart) {
-  store(kOne, {kMe});
+TEST_F(ReplicaStarterTest, TheStartFailsIfNoGroupCanStart) {
   store(kTwo, {kMe});
   failing_ = kTwo;
   connect();

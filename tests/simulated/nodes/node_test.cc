@@ -1,5 +1,6 @@
 // Tests three nodes in one process, with real threads, files and TCP connections.
 #include "runtime/runtime.h"
+#include "runtime/workers/applied_state.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -274,7 +275,7 @@ TEST_F(NodeTest, ANewerFormatIsRefusedAndChangesNothingOnTheDisk) {
   }
 }
 
-// A state machine that fails to open, but only after a while.
+// A state machine that is ahead of its log, and needs a while to open.
 class Broken final : public Registers {
  public:
   using Registers::Registers;
@@ -283,7 +284,7 @@ class Broken final : public Registers {
     while (std::chrono::steady_clock::now() < end) {  // longer than an election takes
       std::this_thread::yield();
     }
-    return corrupt("this machine's file is damaged");
+    return encode_applied_state({{Index{1000}, Term{1}}, {{NodeId{1}}, {}, {}, {}}, {}});
   }
 };
 
@@ -297,7 +298,8 @@ class NodeWithABrokenGroup : public NodeTest {
         wait([&](Done done) { nodes_[NodeId{1}]->create(group, alone, std::move(done)); });
     ASSERT_EQ(created.fate, Fate::kDone) << describe(created);
   }
-  // Checks that no group starts if the state machine of group 2 fails to open.
+  // Checks that no group starts if the state machine of group 2 is ahead of its log. The whole
+  // directory may then be an older copy.
   void expect_that_nothing_begins() {
     const auto said = recorder_.text();
     const auto machines = [this](GroupId group) -> std::unique_ptr<StateMachine> {
@@ -306,7 +308,7 @@ class NodeWithABrokenGroup : public NodeTest {
     };
     const auto node = Runtime::open(env_, options_of(NodeId{1}), machines, &recorder_);
     ASSERT_FALSE(node.has_value());
-    EXPECT_THAT(node.error().message, ::testing::HasSubstr("is damaged"));
+    EXPECT_THAT(node.error().message, ::testing::HasSubstr("but the log ends"));
     EXPECT_EQ(recorder_.text(), said) << "somebody has begun";
   }
 };
