@@ -475,6 +475,7 @@ void sets_certificates() {
 
 #include "operate-4.inc"
 #include "operate-5.inc"
+#include "operate-6.inc"
 
 void run() {
   is_watched();
@@ -485,6 +486,9 @@ void run() {
   const std::string fatal = encode_command<Number>(Divide{0});
   std::vector<Result<std::string>> results;
   expect(number->apply({{{Index{1}, Term{1}, fatal}}}, "", results) && !results.at(0));
+  const Outcome replaced = replace_replica(cluster.group_led_by(2, 3), cluster.nodes.at(3),
+                                           {NodeId{3}, addresses[2]}, [] {});
+  expect(replaced);
   // The other two nodes may have committed the command without the one that remains.
   cluster.group_led_by(2, 3);
   cluster.nodes.clear();
