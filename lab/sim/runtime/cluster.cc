@@ -8,7 +8,6 @@
 #include <set>
 #include <utility>
 
-#include "env/sim/tls.h"
 #include "lab/explorer/step.h"
 #include "lab/sim/linearizable.h"
 #include "lab/sim/runtime/checked_machines.h"
@@ -18,6 +17,7 @@
 #include "lab/sim/runtime/history_check.h"
 #include "lab/sim/runtime/liveness.h"
 #include "lab/sim/runtime/membership_faults.h"
+#include "lab/sim/runtime/node_options.h"
 #include "lab/sim/runtime/registers.h"
 #include "lab/sim/runtime/session_client.h"
 #include "lab/sim/runtime/side_groups.h"
@@ -26,7 +26,6 @@ namespace quorate::simenv {
 namespace {
 
 constexpr GroupId kGroup = kSimulatedGroup;
-constexpr std::uint16_t kPort = 7000;
 constexpr Duration kConvergence = std::chrono::seconds{20};
 
 class Run {
@@ -46,7 +45,7 @@ class Run {
     for (std::size_t i = 1; i <= setup.nodes; ++i) {
       const NodeId id{i};
       members_.set({.id = id,
-                    .address = {name_of_node(id), kPort},
+                    .address = {name_of_node(id), kNodePort},
                     .priority = setup.priorities ? static_cast<std::int32_t>(i) : 0,
                     .is_witness = is_witness(i - 1)});
     }
@@ -129,29 +128,8 @@ class Run {
       if (membership_.is_retired(id)) {
         return nullptr;
       }
-      RuntimeOptions options;
-      options.cluster = ClusterId{1};
-      options.id = id;
-      options.directory = "/data";
-      options.create = true;
-      options.listen = {name_of_node(id), kPort};
-      options.peer_layer = setup_.uses_tls ? tls::layer_of(tls_credentials()) : env::StreamLayer{};
-      options.core = setup_.core;
+      RuntimeOptions options = options_of_node(setup_, id);
       options.is_witness = is_witness(id.value() - 1);
-      options.log.segment_bytes = setup_.segment_bytes;
-      options.snapshots.after_bytes = setup_.snapshot_after_bytes;
-      options.log.max_segments = setup_.max_segments;
-      if (setup_.keeps_whole_log) {
-        options.core.compaction_tail = raft::kUnlimitedTail;
-        options.log.max_segments = UINT32_MAX;
-      }
-      options.limits.budgets = setup_.budgets;
-      options.limits.budgets.are_checked = true;
-      options.apply_threads = setup_.apply_threads;
-      if (setup_.side_groups) {
-        set_side_group_options(options);
-      }
-      options.deadline += 5 * setup_.delays.round_trip();
       for (const Location& member : members_.all()) {
         options.contacts[member.id] = member.address;
       }
