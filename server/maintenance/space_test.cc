@@ -71,6 +71,14 @@ class SpaceTest : public ServiceTest {
                         }}};
 };
 
+TEST(LogBudget, FitsASmallVolumeAndASmallMemory) {
+  constexpr std::uint64_t kMiB = 1U << 20U;
+  EXPECT_EQ(log_bytes_for(100 * kMiB, 8192 * kMiB), 32 * kMiB);
+  EXPECT_EQ(log_bytes_for(1000 * kMiB, 8192 * kMiB), 64 * kMiB);
+  EXPECT_EQ(log_bytes_for(100'000 * kMiB, 512 * kMiB), 128 * kMiB);
+  EXPECT_EQ(log_bytes_for(100'000 * kMiB, 65'536 * kMiB), 1024 * kMiB);
+}
+
 TEST_F(SpaceTest, AWriterCannotExceedTheLimitBetweenTwoChecks) {
   check(5 * kMegabyte);
   EXPECT_TRUE(put("a", 3 * kMegabyte));

@@ -21,11 +21,13 @@
 
 namespace quorate::kv {
 
-// With these limits, a deletion is written in slices of two keys, and a slice often ends a page. The
-// store waits for the disk, so that its responses do not depend on the cache of the file system.
-inline constexpr StoreLimits kTinySlices{
-    .read_budget = {.waits_for_disk = true},
-    .batch_bytes = 500, .pages = {.summary_bytes = 60}, .transfer_step_bytes = 150};
+// With these limits, a deletion is written in slices of two keys, and a slice often ends a page.
+// The store waits for the disk, so that its responses do not depend on the cache of the file
+// system.
+inline constexpr StoreLimits kTinySlices{.read_budget = {.waits_for_disk = true},
+                                         .batch_bytes = 500,
+                                         .pages = {.summary_bytes = 60},
+                                         .transfer_step_bytes = 150};
 
 // A place for the data of a store: in memory for MemoryEngine, and on disk for RocksEngine.
 class StorageLocation {

@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 namespace quorate {
 namespace {
@@ -21,6 +22,12 @@ TEST(Result, HoldsAValue) {
   EXPECT_TRUE(result);
   EXPECT_EQ(result.value(), 4);
   EXPECT_THROW((void)result.error(), AssertionFailed);
+}
+
+TEST(Result, OfAStringAcceptsALiteral) {
+  std::vector<Result<std::string>> results;
+  results.push_back("ok");
+  EXPECT_EQ(results.at(0).value(), "ok");
 }
 
 TEST(Result, HoldsAnError) {

@@ -157,7 +157,10 @@ TEST_F(LargeShards, AnAbsentMemberDoesNotEnlargeTheLogBeyondItsBudget) {
 }
 
 TEST_F(LargeShards, TheLogGivesUpItsOldEntriesBeforeTheDiskIsFull) {
-  begin([](NodeOptions& options) { options.snapshot_after_bytes = 50'000; });
+  begin([](NodeOptions& options) {
+    options.groups = {kFirstGroup};  // as in the server, which shares the disk with its store
+    options.snapshot_after_bytes = 50'000;
+  });
   lead(kFirst);
   machine(kFirst).disk().set_quota(1'000'000);
   write(300, 10'000);
