@@ -36,9 +36,9 @@ const (
 )
 
 func runCampaign(ctx context.Context, r *runner, tests []string, opts options) (*campaign, error) {
-	_, isVirtual := r.current()
+	isVirtual := r.virtual != nil
 	jobs := planJobs(tests, opts, isVirtual)
-	screen.printf("Running %s with %s%s.", count(len(tests), "test"), count(len(jobs)/len(tests), "seed"),
+	screen.printf("Running %s with %s%s.", count(len(tests), "test"), count(int(jobs[len(jobs)-1].seed-jobs[0].seed+1), "seed"),
 		map[bool]string{true: " in virtual time"}[isVirtual])
 
 	c, begin := &campaign{layout: r.layout}, time.Now()
@@ -53,6 +53,7 @@ func runCampaign(ctx context.Context, r *runner, tests []string, opts options) (
 		return !isReported[key]
 	}
 	err := r.runAll(ctx, jobs, opts.jobs, func(run *result) {
+		run.sortGoroutines(r.space.solution)
 		c.add(run, byName[run.test])
 		if run.showOutput {
 			screen.printf("\n%s", run.output)
@@ -74,7 +75,7 @@ func runCampaign(ctx context.Context, r *runner, tests []string, opts options) (
 		}
 		// Many tests fail in the same way, and the summary lists them all.
 		if run.hasFailed() && (isNew([2]string{run.Kind, run.Where}) || run.showOutput) {
-			printFailure(run, opts.race)
+			printFailure(run, opts.race, run.isVirtual && r.repeats(ctx, run))
 		}
 		screen.showProgress(fmt.Sprintf("%d of %d runs, %d failed", c.runs, len(jobs), c.failed))
 	})
@@ -95,7 +96,9 @@ func planJobs(tests []string, opts options, isVirtual bool) (jobs []job) {
 	}
 	for seed := firstSeed; seed <= lastSeed; seed++ {
 		for _, test := range tests {
-			jobs = append(jobs, job{test: test, seed: seed, showOutput: opts.seed != 0})
+			if seed == firstSeed || !memoryTests.MatchString(test) { // They are slow, and no seed changes them.
+				jobs = append(jobs, job{test: test, seed: seed, showOutput: opts.seed != 0})
+			}
 		}
 	}
 	return jobs

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"regexp"
 	"sort"
 	"strconv"
@@ -32,7 +33,7 @@ func guessLayout(all samples) (layout probe.Layout, doubts []probe.Doubt) {
 	layout.Vote = guessVote(all)
 	layout.Commit = guessCommit(all)
 	guessRole(all, &layout)
-	guessLog(all, &layout)
+	misplaced := guessLog(all, &layout)
 	if len(all) > 0 {
 		layout.LastApplied = firstMatch(all.paths(), appliedName)
 		lists := all[len(all)-1].Lists
@@ -43,7 +44,8 @@ func guessLayout(all samples) (layout probe.Layout, doubts []probe.Doubt) {
 		{"term", layout.Term}, {"vote", layout.Vote}, {"role", layout.Role}, {"log", layout.Log}, {"commit", layout.Commit},
 	} {
 		if field.path == "" {
-			doubts = append(doubts, probe.Doubt{Subject: field.subject, Reason: "the messages confirm no field"})
+			reason := "the messages confirm no field" + map[string]string{"log": misplaced}[field.subject]
+			doubts = append(doubts, probe.Doubt{Subject: field.subject, Reason: reason})
 		}
 	}
 	return layout, doubts
@@ -98,8 +100,10 @@ func guessRole(all samples, layout *probe.Layout) {
 	}
 }
 
-// guessLog finds the log and the snapshot together, because each entry's index depends on both.
-func guessLog(all samples, layout *probe.Layout) {
+// guessLog finds the log and the snapshot together, because each entry's index depends on both. If
+// nothing fits, it describes an entry that contradicts the best guess, because this may be a bug.
+func guessLog(all samples, layout *probe.Layout) (misplaced string) {
+	fewest := len(all) + 1
 	layouts := map[string]probe.Layout{}
 	var paths []string
 	for path := range all.firstStart().Logs {
@@ -110,9 +114,12 @@ func guessLog(all samples, layout *probe.Layout) {
 		for _, candidate := range snapshotCandidates(all, *layout) {
 			candidate.Log, candidate.Dummies = path, all.firstStart().Logs[path].Length
 			for candidate.LaterDummies = 0; candidate.LaterDummies <= 1 && candidate.Dummies <= 1; candidate.LaterDummies++ {
-				if placesEntries(all, candidate) {
+				fits, wrong := placesEntries(all, candidate)
+				if fits {
 					layouts[path] = candidate
 					return true
+				} else if len(wrong) > 0 && len(wrong) < fewest {
+					fewest, misplaced = len(wrong), wrong[0]
 				}
 			}
 		}
@@ -121,6 +128,7 @@ func guessLog(all samples, layout *probe.Layout) {
 	if path != "" {
 		*layout = layouts[path]
 	}
+	return misplaced
 }
 
 // snapshotCandidates returns a layout for each field that follows the index of the snapshot, the most
@@ -155,8 +163,9 @@ func snapshotCandidates(all samples, base probe.Layout) (candidates []probe.Layo
 }
 
 // placesEntries reports whether a layout gives the entries the indexes with which they are sent and
-// applied. It judges the samples before and after the first snapshot separately.
-func placesEntries(all samples, layout probe.Layout) bool {
+// applied. It judges the samples before and after the first snapshot separately, and describes those
+// that do not fit.
+func placesEntries(all samples, layout probe.Layout) (fits bool, wrong []string) {
 	var total, right [2]int
 	for _, s := range all {
 		phase, firstIndex := 0, 1-layout.Dummies
@@ -167,10 +176,14 @@ func placesEntries(all samples, layout probe.Layout) bool {
 			total[phase]++
 			if firstIndex+positions[0] == s.Index {
 				right[phase]++
+			} else {
+				use := map[bool]string{true: "applied", false: "sent as the last entry of an AppendEntries"}[s.Event == "apply"]
+				wrong = append(wrong, fmt.Sprintf("; for example, %s[%d] of n%d should have the index %d, but was %s with the index %d",
+					expression(layout.Log), positions[0], s.Server, firstIndex+positions[0], use, s.Index))
 			}
 		}
 	}
-	return total[0] > 0 && right[0]*100 >= total[0]*97 && right[1]*100 >= total[1]*97 && (layout.Snapshot == "" || total[1] > 0)
+	return total[0] > 0 && right[0]*100 >= total[0]*97 && right[1]*100 >= total[1]*97 && (layout.Snapshot == "" || total[1] > 0), wrong
 }
 
 // choose returns the only path that fits, or the only fitting one with a usual name, or else "".

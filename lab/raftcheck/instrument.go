@@ -21,28 +21,13 @@ func (w *workspace) instrument() error {
 	if err := instrumentNetwork(w.packages[w.sibling("labrpc")]); err != nil {
 		return err
 	}
-	starts, appliers := 0, 0
-	for _, file := range w.packages[w.folder] {
-		if w.owns(file.name()) {
-			starts += instrumentMake(file)
-			appliers += instrumentAppliers(file)
-			replaceFatal(file)
-		}
-		if !w.owns(file.name()) || strings.HasSuffix(file.name(), "_test.go") {
-			replaceMutexes(file) // The student's own tests may build his structs.
-		}
-		if !w.owns(file.name()) {
-			instrumentSolution(file)
-		}
-		for _, function := range file.functions() {
-			// Some students add methods to the course's files, such as persister.go.
-			if !w.owns(file.name()) || receiverType(function) == "Raft" {
-				instrumentFunction(file, function)
-			}
+	for _, folder := range w.ownFolders() {
+		for _, file := range w.packages[folder] {
+			w.instrumentFile(file)
 		}
 	}
-	if starts == 0 || appliers == 0 {
-		return unknownFramework("the tester does not call Make or read applyCh as the course's does")
+	if err := w.instrumentTester(); err != nil {
+		return err
 	}
 	for _, sources := range w.packages {
 		for _, file := range sources {
@@ -57,6 +42,62 @@ func (w *workspace) instrument() error {
 		}
 	}
 	return w.saveEdits()
+}
+
+func (w *workspace) instrumentFile(file *source) {
+	isStudents := !w.owns(file.name())
+	if isStudents || strings.HasSuffix(file.name(), "_test.go") {
+		replaceMutexes(file) // The student's own tests may build his structs.
+	}
+	if isStudents {
+		instrumentSolution(file)
+	} else {
+		replaceFatal(file)
+	}
+	for _, function := range file.functions() {
+		// Some students add methods to the course's files, such as persister.go.
+		if isStudents || receiverType(function) == "Raft" {
+			instrumentFunction(file, function)
+		}
+	}
+	if make := file.function("Make"); make != nil && make.Type.Params.NumFields() == 4 {
+		file.prepend(make.Body, "raftcheck.Starting()")
+	}
+}
+
+// instrumentTester lets the probe see what the servers persist. In the Raft lab, it also sees how they
+// start, and what they apply.
+func (w *workspace) instrumentTester() error {
+	for _, sources := range w.packages {
+		for _, name := range []string{"Save", "SaveRaftState", "SaveStateAndSnapshot"} {
+			if file, save := findFunction(sources, "Persister."+name); save != nil && takesOnlyBytes(file, save) {
+				file.prepend(save.Body, "raftcheck.Persisting("+strings.Join(parameterNames(save), ", ")+")")
+			}
+		}
+	}
+	if w.isService {
+		return nil
+	}
+	starts, appliers := 0, 0
+	for _, file := range w.packages[w.folder] {
+		if w.owns(file.name()) {
+			starts += instrumentMake(file)
+			appliers += instrumentAppliers(file)
+		}
+	}
+	if starts == 0 || appliers == 0 {
+		return unknownFramework("the tester does not call Make or read applyCh as the course's does")
+	}
+	return nil
+}
+
+func takesOnlyBytes(file *source, function *ast.FuncDecl) bool {
+	for _, field := range function.Type.Params.List {
+		if file.textOf(field.Type) != "[]byte" {
+			return false
+		}
+	}
+	return true
 }
 
 func (w *workspace) copyProbe() error {
@@ -75,6 +116,7 @@ func (w *workspace) copyProbe() error {
 // instrumentNetwork lets the probe see the RPCs, crashes and disconnections in the package labrpc.
 func instrumentNetwork(labrpc []*source) error {
 	for _, hook := range []struct{ function, call string }{
+		{"Network.AddServer", "Added(%s)"},
 		{"Network.DeleteServer", "Crashed(%s)"},
 		{"Network.Enable", "Enabled(%s)"},
 		{"Network.Reliable", `NetworkChanged("reliable", %s)`},
@@ -85,6 +127,10 @@ func instrumentNetwork(labrpc []*source) error {
 			return unknownFramework("the package labrpc has no " + hook.function)
 		}
 		file.prepend(function.Body, "raftcheck."+fmt.Sprintf(hook.call, strings.Join(parameterNames(function), ", ")))
+	}
+
+	if file, add := findFunction(labrpc, "Server.AddService"); add != nil {
+		file.prepend(add.Body, fmt.Sprintf("raftcheck.Serving(%s, %s.rcvr)", firstName(add.Recv), firstName(add.Type.Params)))
 	}
 
 	file, call := findFunction(labrpc, "ClientEnd.Call")
@@ -102,7 +148,7 @@ func instrumentNetwork(labrpc []*source) error {
 	if file, dispatch := findFunction(labrpc, "Service.dispatch"); dispatch != nil {
 		each(dispatch, func(statement *ast.ExprStmt) {
 			if strings.HasPrefix(file.textOf(statement), "function.Call(") {
-				file.insert(statement.Pos(), "handled := raftcheck.Handle(req.endname, svc.rcvr, method, args.Elem(), replyv); ")
+				file.insert(statement.Pos(), "handled := raftcheck.Handle(req.endname, svc.rcvr, method, args.Elem(), replyv, len(req.args)); ")
 				file.insert(statement.End(), "; handled()")
 				isFound = true
 			}

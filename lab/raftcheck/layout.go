@@ -13,6 +13,13 @@ import (
 // These tests show elections, replication and snapshots. Their names have hardly changed since 2020.
 var samplingTests = regexp.MustCompile(`^Test(ReElection|FailAgree|Rejoin|SnapshotBasic|SnapshotInstall)\d`)
 
+func (sol *solution) samplingTests() []string {
+	if tests := matching(sol.tests, samplingTests); len(tests) > 0 {
+		return tests
+	}
+	return first(sol.tests, 5)
+}
+
 // learnLayout guesses the layout from sample runs, and prints it. The sample runs do not depend on the
 // flags, so that a seed gives the same trace in each campaign.
 func (r *runner) learnLayout(ctx context.Context, workers int) error {
@@ -20,15 +27,11 @@ func (r *runner) learnLayout(ctx context.Context, workers int) error {
 		screen.printf("Your method TraceState describes your state.")
 		return nil
 	}
-	tests := matching(r.space.tests, samplingTests)
-	if len(tests) == 0 {
-		tests = first(r.space.tests, 5)
-	}
 	var jobs []job
-	for _, test := range tests {
+	for _, test := range r.space.samplingTests() {
 		jobs = append(jobs, job{test: test, seed: 1, sampling: true})
 	}
-	if _, isVirtual := r.current(); !isVirtual {
+	if r.virtual == nil {
 		workers = len(jobs) // The tests mostly wait.
 	}
 	var all samples

@@ -1,4 +1,4 @@
-// Command raftcheck runs the Raft tests of MIT 6.824 / 6.5840 with many seeds in virtual time, and
+// Command raftcheck runs the tests of MIT 6.824 / 6.5840 with many seeds in virtual time, and
 // explains their failures. docs/learning/course.md describes its use.
 //
 // The command works in these steps, and changes none of the student's files:
@@ -27,8 +27,9 @@ import (
 
 const usage = `usage: raftcheck [flags]
 
-Runs the tests of the Raft lab of MIT 6.824 / 6.5840 (2020 to 2026) with many seeds in virtual time.
-Start it in the folder that contains your raft.go. It changes none of your files.
+Runs the tests of a lab of MIT 6.824 / 6.5840 (2020 to 2026) with many seeds in virtual time: Raft, the
+key-value servers, the replicated state machine, or the sharded store. Even seeds imitate a busy machine.
+Start it in the folder of the lab's tests. It changes none of your files.
 
   raftcheck                              all tests, 10 seeds each
   raftcheck -run 3C -seeds 100           the tests of one part, more often
@@ -109,16 +110,18 @@ func check(ctx context.Context, opts options) (passed bool, err error) {
 	if len(tests) == 0 {
 		return false, fmt.Errorf("no test matches -run %s; the first tests are %v", opts.tests, first(sol.tests, 3))
 	}
-	space, err := newWorkspace(sol, opts.race)
+	space, err := newWorkspace(sol)
 	if err != nil {
 		return false, err
 	}
 	defer space.remove()
 	run, err := newRunner(ctx, space, opts)
+	defer run.close()
 	if err != nil {
 		return false, err
 	}
-	if !opts.race {
+	hasTrace := !opts.race && !sol.isService
+	if hasTrace {
 		if err := run.learnLayout(ctx, opts.jobs); err != nil {
 			return false, err
 		}
@@ -128,8 +131,8 @@ func check(ctx context.Context, opts options) (passed bool, err error) {
 		return false, err
 	}
 	printSummary(results)
-	if !opts.race && len(results.kept) > 0 {
-		if err := savePage(results, opts); err != nil {
+	if hasTrace && len(results.kept) > 0 {
+		if err := savePage(results, sol, opts); err != nil {
 			return false, err
 		}
 	}

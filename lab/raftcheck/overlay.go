@@ -13,7 +13,8 @@ import (
 // `go test -overlay`. The build tag faketime gives the clock of Go's playground, which jumps to the
 // next timer when all goroutines wait. The changes remove the other causes of differences between runs.
 
-// The oldest and the newest minor version of Go 1 with which the changes were tested.
+// The oldest and the newest minor version of Go 1 with which the changes were tested. A newer version
+// must prove that it repeats a run.
 const oldestTestedGo, newestTestedGo = 19, 26
 
 // A patch prepends a statement to a function, or replaces the callee of its calls.
@@ -37,7 +38,13 @@ var patches = []patch{
 	// The thread that waits for signals would keep the clock from jumping.
 	{file: "os/signal/signal.go", function: "Notify", prepend: "return"},
 	// Many students seed their generators with the time, so no two calls may return the same.
-	{file: "runtime/time_fake.go", function: "time_now", prepend: "faketime += 101"},
+	{file: "runtime/time_fake.go", function: "time_now", prepend: "if !isCollecting { faketime += 101 }"},
+	// The garbage collector must have no effect that a program could notice.
+	{file: "sync/pool.go", function: "poolCleanup", prepend: "return"},
+	{file: "runtime/mgcscavenge.go", function: "scavengerState.wake", prepend: "return"},
+	// A test that fails reports its blocked goroutines, before it stops the servers.
+	{file: "runtime/proc.go", function: "gopark", prepend: "getg().waitsince = faketime"},
+	{file: "testing/testing.go", function: "common.Fail", prepend: "runtime.OnFailure()"},
 	// The playground puts a binary header before all output.
 	{file: "runtime/time_fake.go", function: "write", prepend: "return write1(fd, p, n)"},
 
@@ -69,18 +76,52 @@ func StartVirtualRun(seed uint64, nanoseconds int64) {
 }
 
 func GoroutineID() uint64 { return uint64(getg().goid) }
+
+func Labels() unsafe.Pointer { return getg().labels }
+
+var OnFailure = func() {}
+
+func EachWaitingGoroutine(visit func(id uint64, labels unsafe.Pointer, nanoseconds int64)) {
+	forEachGRace(func(gp *g) {
+		if readgstatus(gp) == _Gwaiting {
+			visit(uint64(gp.goid), gp.labels, faketime-gp.waitsince)
+		}
+	})
+}
+
+// SleepUntilIdle returns when the clock has jumped only for the caller.
+func SleepUntilIdle(nanoseconds int64) {
+	for ; ; nanoseconds = 1000 {
+		end := faketime + nanoseconds
+		timeSleep(nanoseconds)
+		if faketime == end && runqempty(allp[0]) && sched.runq.empty() {
+			return
+		}
+	}
+}
+
+var isCollecting bool
+
+func CollectGarbage() {
+	isCollecting = true
+	GC()
+	isCollecting = false
+}
 `
 
-var goVersion = regexp.MustCompile(`^go1\.(\d+)`)
+var goVersion = regexp.MustCompile(`\bgo1\.(\d+)`)
+
+// minorOf returns 26 for go1.26.3, and 0 for an unknown version.
+func minorOf(version string) int {
+	minor, _ := strconv.Atoi(submatch(goVersion, version, 1))
+	return minor
+}
 
 // writeOverlay writes the changed files and their list into a folder, and returns the list's path.
 func writeOverlay(goRoot, version, folder string) (string, error) {
-	minor := 0
-	if found := goVersion.FindStringSubmatch(version); found != nil {
-		minor, _ = strconv.Atoi(found[1])
-	}
-	if minor < oldestTestedGo || minor > newestTestedGo {
-		return "", fmt.Errorf("virtual time needs Go 1.%d to 1.%d, and yours is %s", oldestTestedGo, newestTestedGo, version)
+	minor := minorOf(version)
+	if minor < oldestTestedGo {
+		return "", fmt.Errorf("virtual time needs Go 1.%d or later, and yours is %s", oldestTestedGo, version)
 	}
 	files := map[string]*source{}
 	for _, change := range patches {

@@ -50,6 +50,13 @@ func copyCourseOf(t *testing.T, year string) string {
 	return src
 }
 
+// copyLaterLab returns the folder of a lab that imports the Raft, whose tester must then compile without tests.
+func copyLaterLab(t *testing.T) string {
+	src := copyCourse(t)
+	must(t, os.Remove(src+"/raft/config.go"))
+	return src + "/kvraft"
+}
+
 func replaceIn(t *testing.T, path string, replacements ...string) {
 	must(t, writeFile(path, strings.NewReplacer(replacements...).Replace(read(t, path))))
 }
@@ -152,6 +159,43 @@ func TestEachKindOfFailureNamesItsLine(t *testing.T) {
 		"in an endless loop\n    in "+place(t, "misbehave", "endless loop"))
 }
 
+func TestABusyMachineFindsARaceThatAnIdleOneMostlyMisses(t *testing.T) {
+	src := copyCourse(t)
+	output := raftcheck(t, src, "-run LateReply -seeds 20", 1, "locked in "+place(t, "replicate", "lock"))
+	passed := map[bool]int{} // The page has all passed runs, but only some failed ones.
+	for _, trace := range tracesOf(t, src) {
+		if !strings.Contains(trace, `"kind":"deadlock"`) {
+			passed[strings.Contains(trace, `"busy":true`)]++
+		}
+	}
+	if busy, idle := 10-passed[true], 10-passed[false]; busy < 5 || busy < 2*idle {
+		t.Errorf("%d busy and %d idle runs have failed:\n%s", busy, idle, output)
+	}
+}
+
+func TestAFailureListsTheBlockedGoroutines(t *testing.T) {
+	raftcheck(t, copyCourse(t), "-run BlockedChannel -seed 2", 1, "seed 2, on a busy machine",
+		"\n    "+place(t, "wakeTimer", "blocked channel")+": chan send for ", " s, on n")
+}
+
+func TestAFailureThatDoesNotRepeatIsReported(t *testing.T) {
+	t.Setenv("MARKER", t.TempDir()+"/marker")
+	raftcheck(t, copyCourse(t), "-run Once -seeds 1", 1, "a second run with this seed has differed", "try again: ")
+}
+
+func TestALaterLabGetsSeedsPanicsAndBlockedGoroutines(t *testing.T) {
+	lab := copyLaterLab(t)
+	raftcheck(t, lab, "-run Blocked|Panic -seeds 1", 1, "in virtual time", "repeat: raftcheck -run TestBlocked -seed 1",
+		"Notify, kvraft/server.go:32: chan send for 5 s, on n0", "Count, kvraft/server.go:23: mutex for 4 s, on n0",
+		"index out of range [1] with length 1\n    in Notify, kvraft/server.go:32")
+	requests := func(seed string) string {
+		return regexp.MustCompile(`requests: \d+`).FindString(raftcheck(t, lab, "-run Busy -seed "+seed, 0, "requests: "))
+	}
+	if first := requests("1"); first != requests("1") || first == requests("2") {
+		t.Errorf("the seed does not decide the number of %s", first)
+	}
+}
+
 func TestAFailureInLabrpcNamesTheLineOfTheCall(t *testing.T) {
 	in := func(mark string) string { return "\n    in " + place(t, "callWrongly", mark) }
 	raftcheck(t, copyCourse(t), "-run Wrong|Exit -seeds 1", 1, "5 of 5 runs failed",
@@ -181,14 +225,14 @@ func TestTheFrameworksOf2025And2026Work(t *testing.T) {
 	}
 }
 
-func TestTheWorkOfTheGarbageCollectorDoesNotChangeTheOrderOfGoroutines(t *testing.T) {
+func TestTheGarbageCollectorDoesNotChangeARun(t *testing.T) {
 	src := copyCourse(t)
-	orderWith := func(ballast string) string {
+	orderWith := func(ballast, hasCollected string) string {
 		t.Setenv("BALLAST", ballast)
-		output := raftcheck(t, src, "-run Order -seed 1", 0, "order:")
-		return strings.Join(regexp.MustCompile(`order: \d+`).FindAllString(output, -1), ", ")
+		output := raftcheck(t, src, "-run Order -seed 1", 0, "order:", "has collected: "+hasCollected)
+		return strings.Join(regexp.MustCompile(`order: .*`).FindAllString(output, -1), ", ")
 	}
-	if light, heavy := orderWith("0"), orderWith("200000"); light != heavy {
+	if light, heavy := orderWith("0", "false"), orderWith("100000", "true"); light != heavy {
 		t.Errorf("the order depends on the heap:\n%s\n%s", light, heavy)
 	}
 }
@@ -215,7 +259,8 @@ func skipIfShort(t *testing.T) {
 
 func TestAStoppedClockLeadsToRealTime(t *testing.T) {
 	skipIfShort(t)
-	raftcheck(t, copyCourse(t), "-run StoppedClock -seeds 1", 0, "No virtual time: a goroutine spins", "run in real time", "1 run passed")
+	raftcheck(t, copyCourse(t), "-run StoppedClock -seeds 1", 0, "TestStoppedClock runs in real time", "a goroutine spins", "1 run passed")
+	raftcheck(t, copyLaterLab(t), "-run Memory|Busy -seeds 2", 0, "TestMemory runs in real time", "3 runs passed")
 }
 
 func TestAFieldThatTheMessagesContradictIsNotUsed(t *testing.T) {
@@ -303,8 +348,8 @@ func TestEachMistakeOfTheUserGetsOneMessage(t *testing.T) {
 	src := copyCourse(t)
 	must(t, os.Remove(src+"/raft/config.go"))
 	raftcheck(t, src, "", 2, "unknown framework")
-	if _, err := writeOverlay("", "go1.99.0", t.TempDir()); err == nil || !strings.Contains(err.Error(), "yours is go1.99.0") {
-		t.Errorf("an untested Go gets %v", err)
+	if _, err := writeOverlay("", "go1.18.2", t.TempDir()); err == nil || !strings.Contains(err.Error(), "yours is go1.18.2") {
+		t.Errorf("an old Go gets %v", err)
 	}
 }
 

@@ -46,15 +46,21 @@ func (d *display) showProgress(text string) {
 	}
 }
 
-const maxPrintedFrames = 6
+const maxPrintedFrames, maxPrintedGoroutines = 6, 10
 
-func printFailure(run *result, withRace bool) {
+func printFailure(run *result, withRace, isRepeatable bool) {
 	heading := fmt.Sprintf("FAIL %s, seed %d", run.test, run.seed)
+	if run.isVirtual {
+		heading += map[bool]string{true: ", on a busy machine", false: ", on an idle machine"}[run.isBusy()]
+	}
 	if run.Time > 0 {
 		heading += fmt.Sprintf(", after %.1f s", float64(run.Time)/1e6)
 	}
 	lines := append([]string{heading}, describe(run.verdict)...)
-	label := map[bool]string{true: "repeat", false: "try again"}[run.isVirtual]
+	if run.isVirtual && !isRepeatable {
+		lines = append(lines, "a second run with this seed has differed; does your code use files, other processes, or maps with pointers as keys?")
+	}
+	label := map[bool]string{true: "repeat", false: "try again"}[isRepeatable]
 	lines = append(lines, label+": "+repeatCommand(run, withRace))
 	screen.printf("\n%s", strings.Join(lines, "\n  "))
 }
@@ -86,6 +92,16 @@ func describe(v verdict) (lines []string) {
 	}
 	if len(v.Waiting) > 0 {
 		lines = append(lines, "waiting for the mutex: "+strings.Join(first(v.Waiting, maxPrintedFrames), "; "))
+	}
+	if len(v.Goroutines) > 0 {
+		lines = append(lines, "blocked goroutines (those that only wait for work are normal):")
+	}
+	for _, blocked := range first(v.Goroutines, maxPrintedGoroutines) {
+		line := fmt.Sprintf("  %s: %s for %d s", blocked.Where, blocked.State, blocked.Seconds)
+		if len(blocked.Servers) > 0 {
+			line += ", on " + strings.Join(first(blocked.Servers, 5), " ")
+		}
+		lines = append(lines, line)
 	}
 	return lines
 }

@@ -19,10 +19,8 @@ import (
 )
 
 const (
-	// The course fails each test that takes more than two minutes.
-	testTimeout = 3 * time.Minute
 	// No run may take longer in real time, even if Go's own timeout fails.
-	processTimeout = testTimeout + time.Minute
+	processTimeout = probe.TestTimeout + time.Minute
 	// A run spins if its virtual clock advances by less than minProgress in spinSeconds of real time.
 	minProgress, spinSeconds = 100 * time.Millisecond, 10
 	// A run may write so much trace or output, and the command reads this much of the output's end.
@@ -37,11 +35,19 @@ type job struct {
 	showOutput bool
 }
 
+// These tests assume an idle machine. They limit the number of messages or the time of a request, or
+// they fail if a harmless election makes the tester repeat a command.
+var testsOfLimits = regexp.MustCompile(`Count|Bytes|Speed|Basic4A|Concurrent4A`)
+
+// isBusy reports whether the run imitates a busy machine, which finds other bugs than an idle one.
+func (j job) isBusy() bool { return j.seed%2 == 0 && !testsOfLimits.MatchString(j.test) }
+
 type result struct {
 	job
 	verdict
 	isVirtual bool
 	trace     []byte // without notes
+	digest    uint64 // of the times of the requests
 	output    string // only with showOutput
 	samples   []probe.Sample
 	doubts    []probe.Doubt
@@ -62,7 +68,7 @@ func (e *clockStopped) Error() string {
 	return "a goroutine spins in " + e.where + ", which stops the virtual clock"
 }
 
-func (r *runner) runProcess(ctx context.Context, job job) (*result, error) {
+func (r *runner) runProcess(ctx context.Context, build *build, job job) (*result, error) {
 	folder, err := os.MkdirTemp(r.space.temporary, "run-")
 	if err != nil {
 		return nil, err
@@ -74,11 +80,14 @@ func (r *runner) runProcess(ctx context.Context, job job) (*result, error) {
 	}
 	defer output.Close()
 
-	program, isVirtual := r.current()
-	settings := probe.Settings{Seed: job.seed, TraceFile: filepath.Join(folder, "trace"), Layout: r.layout,
-		Folder: r.space.importPath(r.space.folder), Sampling: job.sampling, Daemons: r.space.hasDaemons}
-	command := exec.Command(program, "-test.run=^"+job.test+"$", "-test.timeout="+testTimeout.String())
-	command.Dir, command.Env = r.space.path(r.space.folder), environment(settings, isVirtual)
+	isVirtual := build == r.virtual
+	settings := probe.Settings{Seed: job.seed, IsBusy: job.isBusy(), TraceFile: filepath.Join(folder, "trace"), Layout: r.layout,
+		Sampling: job.sampling, Daemons: r.space.hasDaemons}
+	for _, own := range r.space.ownFolders() {
+		settings.Folders = append(settings.Folders, r.space.importPath(own))
+	}
+	command := exec.Command(build.program, "-test.run=^"+job.test+"$", "-test.timeout="+probe.TestTimeout.String())
+	command.Dir, command.Env = build.space.path(r.space.folder), environment(settings, isVirtual)
 	command.Stdout, command.Stderr = output, output
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // The group includes the daemons of 2026.
 	if err := command.Start(); err != nil {
@@ -91,10 +100,10 @@ func (r *runner) runProcess(ctx context.Context, job job) (*result, error) {
 
 	text := string(tail(output.Name(), maxOutputBytes))
 	if limit == limitOfSpinning {
-		return nil, &clockStopped{spinningPlace(text, settings.Folder)}
+		return nil, &clockStopped{spinningPlace(text, settings.Folders)}
 	}
 	outcome := &result{job: job, isVirtual: isVirtual, doubts: append([]probe.Doubt{}, r.doubts...)}
-	outcome.verdict = verdictOf(text, command.ProcessState, limit, settings.Folder)
+	outcome.verdict = verdictOf(text, command.ProcessState, limit, settings.Folders)
 	outcome.warnings = labgobWarning.FindAllString(text, 5)
 	if job.showOutput {
 		outcome.output = text
@@ -108,7 +117,7 @@ func environment(settings probe.Settings, isVirtual bool) []string {
 	encoded, _ := json.Marshal(settings) // Numbers, texts and booleans cannot fail.
 	// VIS_ENABLE keeps the testers since 2025 from saving their own page for each failure.
 	variables := append(os.Environ(), probe.SettingsVariable+"="+string(encoded), "VIS_ENABLE=never", "GOTRACEBACK=single")
-	if isVirtual {
+	if isVirtual { // The limit lets the collector run if the clock stands still.
 		variables = append(variables, "GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=2GiB")
 	}
 	return variables
@@ -233,7 +242,8 @@ func (r *result) addNote(note probe.Note) {
 		r.spins = append(r.spins, note.Spins)
 	case note.Panicked != nil && r.Kind == "panic":
 		r.Server = note.Panicked
-	default:
+	case note.Time > 0:
 		r.advanceTo(note.Time)
+		r.digest, r.Goroutines = note.Digest, append(r.Goroutines, note.Blocked...)
 	}
 }

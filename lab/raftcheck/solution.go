@@ -38,19 +38,24 @@ type solution struct {
 	framework
 	root   string // the folder of go.mod; in 2020, which has no go.mod, the folder src
 	folder string // of the package, relative to root
+	course string // the folder that contains labrpc, relative to root
 	module string // empty without go.mod
 	tests  []string
 
+	isService    bool // It belongs to another lab than Raft, such as the key-value server. It gets no trace.
 	statesItself bool // The student has written the method TraceState.
 }
 
-const whereToStart = "start raftcheck in the folder of your raft.go, which is src/raft or src/raft1"
+const whereToStart = "start raftcheck in the folder of a lab's tests, such as src/raft1, src/kvraft1 or src/shardkv1"
 
 // findSolution looks for the solution in a folder, and in the places where the course puts it.
 func findSolution(start string) (*solution, error) {
 	start, err := filepath.Abs(start)
 	if err != nil {
 		return nil, err
+	}
+	if course := courseOf(start); course != "" && course != start && !exists(filepath.Join(start, "raft.go")) {
+		return readService(start, course)
 	}
 	for _, below := range []string{".", "raft1", "raft", "src/raft1", "src/raft"} {
 		folder := filepath.Join(start, below)
@@ -61,12 +66,54 @@ func findSolution(start string) (*solution, error) {
 	return nil, fmt.Errorf("%s contains no raft.go; %s", start, whereToStart)
 }
 
-func readSolution(folder string) (*solution, error) {
+// courseOf returns the nearest folder that contains labrpc and this folder, or "".
+func courseOf(folder string) string {
+	for ; folder != filepath.Dir(folder); folder = filepath.Dir(folder) {
+		if exists(filepath.Join(folder, "labrpc")) {
+			return folder
+		}
+	}
+	return ""
+}
+
+func parseSolution(folder string) ([]*source, error) {
 	sources, err := parseFolder(folder)
 	var syntaxErrors scanner.ErrorList
 	if errors.As(err, &syntaxErrors) {
 		return nil, notCompiling(strings.TrimPrefix(syntaxErrors[0].Error(), folder+"/"))
-	} else if err != nil {
+	}
+	return sources, err
+}
+
+func (sol *solution) locate(folder, course string) (err error) {
+	sol.root, sol.module = moduleOf(course)
+	if sol.course, err = filepath.Rel(sol.root, course); err == nil {
+		sol.folder, err = filepath.Rel(sol.root, folder)
+	}
+	return err
+}
+
+func readService(folder, course string) (*solution, error) {
+	sources, err := parseSolution(folder)
+	if err != nil {
+		return nil, err
+	}
+	sol := &solution{framework: frameworks[2], tests: testsOf(sources), isService: true}
+	if len(sol.tests) == 0 {
+		return nil, fmt.Errorf("%s contains no tests; %s", folder, whereToStart)
+	}
+	if exists(filepath.Join(course, "tester1", "sockrpc")) {
+		sol.framework = frameworks[0]
+	} else if exists(filepath.Join(course, "tester1")) {
+		sol.framework = frameworks[1]
+	}
+	sol.testerFiles = []string{"config.go", "persister.go", "proxy.go", "test.go"}
+	return sol, sol.locate(folder, course)
+}
+
+func readSolution(folder string) (*solution, error) {
+	sources, err := parseSolution(folder)
+	if err != nil {
 		return nil, err
 	}
 	sol := &solution{framework: frameworkOf(folder), tests: testsOf(sources)}
@@ -78,9 +125,7 @@ func readSolution(folder string) (*solution, error) {
 	}
 	_, method := findFunction(sources, "Raft.TraceState")
 	sol.statesItself = method != nil
-	sol.root, sol.module = moduleOf(folder)
-	sol.folder, err = filepath.Rel(sol.root, folder)
-	return sol, err
+	return sol, sol.locate(folder, filepath.Dir(folder))
 }
 
 func frameworkOf(folder string) framework {
@@ -110,15 +155,15 @@ func testsOf(sources []*source) (tests []string) {
 
 var moduleLine = regexp.MustCompile(`(?m)^module\s+"?([^\s"]+)`)
 
-// moduleOf returns the folder and the name of the module that contains the solution and labrpc.
-func moduleOf(folder string) (root, module string) {
-	for root = filepath.Dir(folder); root != filepath.Dir(root); root = filepath.Dir(root) {
+// moduleOf returns the folder and the name of the module that contains the course.
+func moduleOf(course string) (root, module string) {
+	for root = course; root != filepath.Dir(root); root = filepath.Dir(root) {
 		text, _ := os.ReadFile(filepath.Join(root, "go.mod"))
 		if found := moduleLine.FindSubmatch(text); found != nil {
 			return root, string(found[1])
 		}
 	}
-	return filepath.Dir(folder), ""
+	return course, ""
 }
 
 func exists(path string) bool {

@@ -2,7 +2,9 @@ package main
 
 import (
 	"os"
+	"path"
 	"regexp"
+	"strconv"
 	"strings"
 
 	probe "quorate/lab/trace"
@@ -21,24 +23,28 @@ type verdict struct {
 	Since   int64    `json:"since,omitempty"`
 	Blocked string   `json:"blocked,omitempty"`
 	Waiting []string `json:"waiting,omitempty"`
+
+	Goroutines []probe.Blocked `json:"goroutines,omitempty"` // those that had long been blocked at the failure
 }
 
 func (v verdict) hasFailed() bool { return v.Kind != "" }
 
 var (
 	// The first line that matches tells why the test has failed. The tester of 2025 prints "Fatal:".
-	firstFailure = regexp.MustCompile(`(?m)^(panic: |fatal error: |WARNING: DATA RACE|Fatal: |--- FAIL: .*\n\s+\S+\.go:\d+: )`)
+	firstFailure = regexp.MustCompile(`(?m)^(panic: |fatal error: |WARNING: DATA RACE|Fatal: )|--- FAIL: .*\n\s+\S+\.go:\d+: `)
 	testMessage  = regexp.MustCompile(`(?m)^\s+(\S+\.go:\d+): (.*)`)
 	testFrame    = regexp.MustCompile(`(?m)^\s+\S*/([^/\s]+\.go:\d+)$`)
 	logPrefix    = regexp.MustCompile(`^[\d/]+ [\d:.]+ `)
 	panicSuffix  = regexp.MustCompile(` \[recovered.*`)
 )
 
-// verdictOf reads the output of a test. The folder is that of the solution in stacks.
-func verdictOf(output string, process *os.ProcessState, limit, folder string) verdict {
+// verdictOf reads the output of a test. The folders are those of the solution in stacks.
+func verdictOf(output string, process *os.ProcessState, limit string, folders []string) verdict {
 	if limit != "" {
-		return hang(limit, output, folder)
+		return hang(limit, output, folders)
 	}
+	// This warning of the tester ends without a line break.
+	output = strings.ReplaceAll(output, "there were no failures", "there were no failures\n")
 	found := firstFailure.FindStringIndex(output)
 	if process.Success() && !strings.Contains(output, "WARNING: DATA RACE") { // A daemon's race fails no test.
 		return verdict{}
@@ -50,15 +56,15 @@ func verdictOf(output string, process *os.ProcessState, limit, folder string) ve
 	line, _, _ := strings.Cut(text, "\n")
 	switch {
 	case strings.HasPrefix(line, "panic: test timed out"):
-		return hang("the test has not ended after 3 minutes", text, folder)
+		return hang("the test has not ended after 3 minutes", text, folders)
 	case strings.HasPrefix(line, "Fatal: "):
 		return verdict{Kind: "test", Failure: strings.TrimPrefix(line, "Fatal: "), Where: submatch(testFrame, text, 1)}
 	case strings.HasPrefix(line, "--- FAIL"):
 		return verdict{Kind: "test", Failure: submatch(testMessage, text, 2), Where: submatch(testMessage, text, 1)}
 	case strings.HasPrefix(line, "WARNING"):
-		return race(text, folder)
+		return race(text, folders)
 	}
-	return withStack(verdict{Kind: "panic", Failure: panicSuffix.ReplaceAllString(line, "")}, stackWith(text, "goroutine "), folder)
+	return withStack(verdict{Kind: "panic", Failure: panicSuffix.ReplaceAllString(line, "")}, stackWith(text, "goroutine "), folders)
 }
 
 // verdictOfExit explains an exit without a known message, such as log.Fatal in a run with -race.
@@ -73,21 +79,21 @@ func verdictOfExit(output string, process *os.ProcessState) verdict {
 	return verdict{Kind: "test", Failure: last}
 }
 
-func hang(failure, stacks, folder string) verdict {
-	return withStack(verdict{Kind: "hang", Failure: failure}, stackWith(stacks, "testing.tRunner(", folder+"."), folder)
+func hang(failure, stacks string, folders []string) verdict {
+	return withStack(verdict{Kind: "hang", Failure: failure}, stackWith(stacks, "testing.tRunner(", ".Test"), folders)
 }
 
 // race names the two accesses, which are the first two paragraphs of Go's report.
-func race(report, folder string) verdict {
+func race(report string, folders []string) verdict {
 	var places []string
 	for _, access := range first(strings.Split(report, "\n\n"), 2) {
-		places = append(places, first(probe.TraceFrames(access, folder), 1)...)
+		places = append(places, first(probe.TraceFrames(access, folders), 1)...)
 	}
 	return verdict{Kind: "race", Failure: "data race", Where: strings.Join(places, " and ")}
 }
 
-func withStack(v verdict, stack, folder string) verdict {
-	for _, frame := range probe.TraceFrames(stack, folder) {
+func withStack(v verdict, stack string, folders []string) verdict {
+	for _, frame := range probe.TraceFrames(stack, folders) {
 		if v.Where == "" {
 			v.Where, v.Stack = frame, frame
 		} else {
@@ -98,8 +104,8 @@ func withStack(v verdict, stack, folder string) verdict {
 }
 
 // spinningPlace finds the running goroutine in the stacks that Go prints after SIGQUIT.
-func spinningPlace(output, folder string) string {
-	return withStack(verdict{}, stackWith(output, "[running"), folder).Where
+func spinningPlace(output string, folders []string) string {
+	return withStack(verdict{}, stackWith(output, "[running"), folders).Where
 }
 
 // stackWith returns the first stack of a goroutine that contains all the texts, or "".
@@ -121,4 +127,26 @@ func submatch(pattern *regexp.Regexp, text string, group int) string {
 		return found[group]
 	}
 	return ""
+}
+
+// sortGoroutines omits those of the tester. It begins with sends and mutexes, which should never block.
+func (v *verdict) sortGoroutines(sol *solution) {
+	var suspicious, others []probe.Blocked
+	for _, each := range v.Goroutines {
+		_, place, _ := strings.Cut(each.Where, ", ")
+		file, _, _ := strings.Cut(path.Base(place), ":")
+		for i, name := range each.Servers {
+			if _, err := strconv.Atoi(name); err == nil || !sol.isService {
+				each.Servers[i] = "n" + name[strings.LastIndex(name, "-")+1:]
+			}
+		}
+		switch {
+		case sol.owns(file):
+		case each.State == "mutex" || strings.HasPrefix(each.State, "chan send"):
+			suspicious = append(suspicious, each)
+		default:
+			others = append(others, each)
+		}
+	}
+	v.Goroutines = append(suspicious, others...)
 }

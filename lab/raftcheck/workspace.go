@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"regexp"
+	"sort"
 	"strings"
 )
 
@@ -24,13 +26,13 @@ const defaultModule = "course"
 // Larger files in the solution's folder are probably logs, which no test needs.
 const maxCopiedBytes = 1 << 20
 
-func newWorkspace(sol *solution, withRace bool) (*workspace, error) {
+func newWorkspace(sol *solution) (*workspace, error) {
 	temporary, err := os.MkdirTemp("", "raftcheck-")
 	if err != nil {
 		return nil, err
 	}
 	w := &workspace{solution: sol, temporary: temporary, packages: map[string][]*source{}}
-	if err := w.fill(withRace); err != nil {
+	if err := w.fill(); err != nil {
 		w.remove()
 		return nil, err
 	}
@@ -53,9 +55,25 @@ func (w *workspace) importPath(folder string) string {
 }
 
 // sibling returns the folder of one of the course's packages, such as labrpc.
-func (w *workspace) sibling(name string) string { return path.Join(path.Dir(w.folder), name) }
+func (w *workspace) sibling(name string) string { return path.Join(w.course, name) }
 
-func (w *workspace) fill(withRace bool) error {
+var coursePackages = regexp.MustCompile(`(^|/)(labrpc|labgob|tester1|kvtest1|models1?|porcupine|raftapi)(/|$)`)
+
+// ownFolders returns the packages that contain the student's code.
+func (w *workspace) ownFolders() (folders []string) {
+	if !w.isService {
+		return []string{w.folder}
+	}
+	for folder := range w.packages {
+		if !coursePackages.MatchString(folder) {
+			folders = append(folders, folder)
+		}
+	}
+	sort.Strings(folders)
+	return folders
+}
+
+func (w *workspace) fill() error {
 	if err := w.copyPackage(w.folder); err != nil {
 		return err
 	}
@@ -66,11 +84,6 @@ func (w *workspace) fill(withRace bool) error {
 	}
 	if err := w.copyFiles(".", "go.mod", "go.sum"); err != nil {
 		return err
-	}
-	if withRace && w.hasDaemons {
-		if err := w.copyFiles(w.sibling("main"), "raft1d.go"); err != nil {
-			return err
-		}
 	}
 	return w.saveEdits()
 }
@@ -186,5 +199,19 @@ func (w *workspace) goCommand(ctx context.Context, args ...string) (string, erro
 func (w *workspace) buildTests(ctx context.Context, name string, flags ...string) (string, error) {
 	program := filepath.Join(w.temporary, name)
 	_, err := w.goCommand(ctx, append([]string{"test", "-c", "-vet=off", "-o", program}, flags...)...)
+	return program, err
+}
+
+// buildPlain builds the tests and the servers of 2026 as the course does. Requires: no probe was added.
+func (w *workspace) buildPlain(ctx context.Context, flags ...string) (string, error) {
+	program, err := w.buildTests(ctx, "plain.test", flags...)
+	for _, daemon := range w.daemons() {
+		if err == nil {
+			err = w.copyFiles(w.sibling("main"), daemon.program+".go")
+		}
+		if output := w.path(w.sibling("main"), daemon.program); err == nil {
+			_, err = w.goCommand(ctx, append(append([]string{"build", "-o", output}, flags...), output+".go")...)
+		}
+	}
 	return program, err
 }

@@ -16,11 +16,15 @@ import (
 // SettingsVariable is the environment variable that contains the Settings as JSON.
 const SettingsVariable = "RAFTCHECK_SETTINGS"
 
+// TestTimeout ends a test that hangs. The course fails each test that takes more than two minutes.
+const TestTimeout = 3 * time.Minute
+
 // Settings describe one run of one test.
 type Settings struct {
 	Seed      int64
 	TraceFile string
-	Folder    string // the solution's folder, as it appears in stacks
+	IsBusy    bool     // The run imitates a busy machine.
+	Folders   []string // those of the solution, as they appear in stacks
 	Layout    Layout
 	Sampling  bool // The probe writes Samples, from which the command guesses the Layout.
 	Daemons   bool // The course runs each server as a process, so a crash stops all its goroutines.
@@ -29,13 +33,23 @@ type Settings struct {
 // NotePrefix begins each line of the trace file that contains a Note.
 const NotePrefix = "note "
 
-// A Note is for the command, not for the page. One of its fields is set.
+// A Note is for the command, not for the page. Most of its fields are empty.
 type Note struct {
-	Sample   *Sample `json:",omitempty"`
-	Doubt    *Doubt  `json:",omitempty"`
-	Spins    string  `json:",omitempty"`     // the place of a loop that never waits
-	Time     int64   `json:"time,omitempty"` // shows that the virtual clock advances
-	Panicked *int    `json:",omitempty"`     // the server in which a panic has begun
+	Sample   *Sample   `json:",omitempty"`
+	Doubt    *Doubt    `json:",omitempty"`
+	Spins    string    `json:",omitempty"`     // the place of a loop that never waits
+	Time     int64     `json:"time,omitempty"` // shows that the virtual clock advances
+	Panicked *int      `json:",omitempty"`     // the server in which a panic has begun
+	Digest   uint64    `json:",omitempty"`     // of the times of all requests so far
+	Blocked  []Blocked `json:",omitempty"`     // when the test fails
+}
+
+// Blocked describes the goroutines that have long waited at one place.
+type Blocked struct {
+	Where   string   `json:"where"`
+	State   string   `json:"state"` // Go's word for it, such as "chan send"
+	Servers []string `json:"servers,omitempty"`
+	Seconds int      `json:"seconds"` // the longest wait
 }
 
 // A Doubt says that a part of the trace may be wrong, so that the page must not use it.
@@ -68,7 +82,10 @@ func init() {
 	begin := time.Now()
 	TraceClock = func() time.Duration { return time.Since(begin) }
 	traceOutput = func() *os.File { return file }
-	traceFolder = settings.Folder
+	traceFolders = settings.Folders
+	if settings.Layout.LastApplied != "" {
+		traceHasLastApplied = 1
+	}
 	traceMissing = func(of reflect.Type, name, kind string) {
 		doubt(Doubt{"messages", fmt.Sprintf("%v has no %s field for %q", of, kind, name), name})
 	}

@@ -91,6 +91,7 @@ var lastNumber = regexp.MustCompile(`\d+$`)
 
 // Crashed is called when the tester removes a server, such as 2 or "server-0-2", from the network.
 func Crashed(name interface{}) {
+	endInstance(name)
 	me, _ := strconv.Atoi(lastNumber.FindString(fmt.Sprint(name)))
 	if found, ok := running.Load(me); ok {
 		found.(*Server).tracer.Crash()
@@ -135,11 +136,12 @@ func NetworkChanged(property string, value bool) {
 func Call(endname interface{}, call func(string, interface{}, interface{}) bool, method string, args, reply interface{}) bool {
 	found, _ := links.Load(endname)
 	end, ok := found.(link)
+	maybePause()
+	stopIfInstanceEnded()
 	if !ok {
 		return call(method, args, reply)
 	}
 	s := end.from
-	maybePause()
 	s.stopIfKilled()
 	s.noticeUnlockedChange()
 	s.sampleRequest(method, args)
@@ -149,14 +151,15 @@ func Call(endname interface{}, call func(string, interface{}, interface{}) bool,
 }
 
 // Handle precedes the call of an RPC handler, and returns a function that must follow it.
-func Handle(endname interface{}, receiver reflect.Value, method reflect.Method, args, reply reflect.Value) func() {
+func Handle(endname interface{}, receiver reflect.Value, method reflect.Method, args, reply reflect.Value, size int) func() {
+	enterInstance(receiver)
+	delayRequest(size)
 	found, _ := links.Load(endname)
 	end, ok := found.(link)
 	s := serverOf(receiver.Interface())
 	if !ok || s == nil {
 		return func() {}
 	}
-	delayRequest()
 	s.stopIfKilled()
 	s.noticeUnlockedChange()
 	known := traceFields{"from": end.from.me, "where": placeOf(method)}
@@ -175,7 +178,7 @@ func placeOf(method reflect.Method) interface{} {
 	if !found {
 		function := runtime.FuncForPC(method.Func.Pointer())
 		file, line := function.FileLine(function.Entry())
-		place = tracePlace(function.Name(), file, line)
+		place = tracePlace(function.Name(), file, line, traceFolders)
 		handlerPlaces.Store(method.Name, place)
 	}
 	return place
@@ -265,6 +268,7 @@ func Fatal(values ...interface{}) { exit(fmt.Sprint(values...)) }
 func Fatalf(format string, values ...interface{}) { exit(fmt.Sprintf(format, values...)) }
 
 func exit(message string) {
+	noteBlockedGoroutines()
 	_, file, line, _ := runtime.Caller(2)
 	fmt.Printf("\nFatal: %s\n        %s:%d\n", strings.TrimSpace(message), file, line)
 	os.Exit(1)

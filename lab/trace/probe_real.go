@@ -3,6 +3,10 @@
 
 package raft
 
+import "unsafe"
+
 const isVirtual = false
 
-func startClock() {}
+func startClock()            {}
+func noteBlockedGoroutines() {}
+func labels() unsafe.Pointer { return nil }

@@ -1,5 +1,5 @@
-// This file varies the order of the goroutines in virtual time, in which code takes no time at all.
-// All delays are as short as those of a real scheduler on an idle machine.
+// This file imitates a machine in virtual time, in which code takes no time at all. It varies the order
+// of the goroutines, delays them like a real scheduler, and lets work take time.
 
 package raft
 
@@ -9,18 +9,39 @@ import (
 	"time"
 )
 
+// The delays of an idle machine. Those of a busy one are up to 10 ms and 20 ms.
 const (
-	maxPause   = 100 * time.Microsecond
-	minLatency = 20 * time.Microsecond
-	maxLatency = 200 * time.Microsecond
+	maxPause     = 100 * time.Microsecond
+	minLatency   = 20 * time.Microsecond
+	maxLatency   = 200 * time.Microsecond
+	busySlowdown = 100
 )
 
-// One in this many operations on a mutex is followed or preceded by other goroutines.
-var pauseInterval int
+// The work of the servers delays the next requests. Otherwise, clients without pauses would send far
+// more requests in a virtual second than a real machine can handle, and the test would never end.
+const (
+	timeOfRequest = 500 * time.Microsecond
+	timeOfByte    = 50 * time.Nanosecond // that is sent or persisted
+	maxBacklog    = 20 * time.Millisecond
+)
+
+var (
+	pauseInterval int // One in this many operations on a mutex is followed or preceded by other goroutines.
+	slowdown      = time.Duration(1)
+	workEnd       time.Duration // when the machine has done all work so far
+	digest        uint64
+)
 
 // chooseDelays makes some runs calm and others restless, because each kind finds other bugs.
 func chooseDelays() {
 	pauseInterval = []int{4, 16, 64}[random.Intn(3)]
+	if settings.IsBusy {
+		slowdown = busySlowdown
+	}
+}
+
+func randomDelay(max time.Duration) time.Duration {
+	return time.Duration(random.Int63n(int64(slowdown * max)))
 }
 
 func maybePause() {
@@ -28,17 +49,42 @@ func maybePause() {
 		return
 	}
 	if random.Intn(4) == 0 {
-		time.Sleep(time.Duration(random.Int63n(int64(maxPause))))
+		time.Sleep(randomDelay(maxPause))
 	} else {
 		runtime.Gosched()
 	}
 }
 
-// delayRequest also lets the clock advance if a solution sends its next request after each reply.
-func delayRequest() {
-	if isVirtual {
-		time.Sleep(minLatency + time.Duration(random.Int63n(int64(maxLatency-minLatency))))
+// addWork returns how long the machine needs for the earlier work.
+func addWork(work time.Duration) (backlog time.Duration) {
+	now := TraceClock()
+	if backlog = workEnd - now; backlog < 0 {
+		backlog = 0
+	} else if backlog > maxBacklog {
+		backlog = maxBacklog
 	}
+	workEnd = now + backlog + work
+	return backlog
+}
+
+// Persisting is called when a server saves its state.
+func Persisting(parts ...[]byte) {
+	for i := 0; isVirtual && i < len(parts); i++ {
+		addWork(time.Duration(len(parts[i])) * timeOfByte)
+	}
+}
+
+// delayRequest also lets the clock advance if a solution sends its next request after each reply.
+func delayRequest(size int) {
+	if !isVirtual {
+		return
+	}
+	delay := addWork(timeOfRequest + time.Duration(size)*timeOfByte)
+	if latency := randomDelay(maxLatency); delay < latency {
+		delay = latency
+	}
+	time.Sleep(minLatency + delay + time.Duration(random.Int63n(int64(maxLatency))))
+	digest = digest*31 + uint64(TraceClock())
 }
 
 // Mutex replaces each sync.Mutex of the solution. The main mutex of a server also traces its state.
@@ -97,6 +143,7 @@ func (l *Loop) Next(raft interface{}) {
 	if !isVirtual {
 		return
 	}
+	stopIfInstanceEnded()
 	if l.spins {
 		serverOf(raft).stopIfKilled()
 		time.Sleep(spinPause)

@@ -177,7 +177,7 @@ func (t *Tracer) Send(to int, method string, args interface{}) func(reply interf
 	var request traceFields
 	t.ifStarted(func() {
 		request = traceRequest(method, args)
-		request["to"], request["where"] = to, traceCaller()
+		request["to"], request["where"] = to, traceSender()
 		if t.crashedAt != 0 {
 			request["killed"] = true
 		}
@@ -309,6 +309,9 @@ func traceEqual(a, b []int) bool {
 
 // ---- The fields of the lines
 
+// traceHasLastApplied is 1 if TraceState.LastApplied is in use, so that its value 0 counts, too.
+var traceHasLastApplied int32
+
 func traceStateFields(state TraceState) traceFields {
 	fields := traceFields{"role": "follower", "currentTerm": state.CurrentTerm, "votedFor": state.VotedFor,
 		"commitIndex": state.CommitIndex, "lastIncludedIndex": state.LastIncludedIndex}
@@ -318,6 +321,9 @@ func traceStateFields(state TraceState) traceFields {
 		fields["role"] = "candidate"
 	}
 	if state.LastApplied > 0 {
+		atomic.StoreInt32(&traceHasLastApplied, 1)
+	}
+	if atomic.LoadInt32(&traceHasLastApplied) != 0 {
 		fields["lastApplied"] = state.LastApplied
 	}
 	if state.Leader && len(state.NextIndex) > 0 {
@@ -407,7 +413,8 @@ func traceOtherNumbers(reply reflect.Value) traceFields {
 // The tracer finds a field by its name in the paper, or else by the first of these patterns that
 // matches exactly one field. It ignores the case.
 var traceOtherNames = map[string][]string{
-	"term":              {"(cur|curr|current|leaders?|candidate|follower|peer|my|reply|log|entry|command|election)_?Term|term(Num|Number|Id|Received)"},
+	"term": {"(cur|curr|current|leaders?|candidate|follower|peer|my|reply|log|entry|command|election)_?Term|term(Num|Number|Id|Received)",
+		"t[erm]{2,4}|te.m|ter."},
 	"from":              {"(candidate|leader)_?(Id|Index|Idx)?"},
 	"lastLogIndex":      {"last_?(Log)?_?(Index|Idx)", ".*last.*(Index|Idx)"},
 	"lastLogTerm":       {"last_?(Log_)?Term", ".*last.*Term"},
@@ -622,7 +629,7 @@ func (t *Tracer) describeDeadlock(seconds int) (fields traceFields, isInRPC bool
 	}
 	dump, waiting, isListed := make([]byte, 64<<20), []string{}, map[string]bool{}
 	for _, stack := range strings.Split(string(dump[:runtime.Stack(dump, true)]), "\n\n") {
-		header, frames := traceStackHeader.FindStringSubmatch(stack), TraceFrames(stack, traceFolder)
+		header, frames := traceStackHeader.FindStringSubmatch(stack), TraceFrames(stack, traceFolders)
 		if header == nil || len(frames) == 0 {
 			continue
 		}
@@ -647,12 +654,12 @@ var (
 	traceStackFrame  = regexp.MustCompile(`(?m)^ *(\S+)\(.*\)\n\s+(.+\.go):(\d+)`)
 )
 
-// TraceFrames returns the frames of a printed stack whose code is in a folder, innermost first.
-func TraceFrames(stack, folder string) []string {
+// TraceFrames returns the frames of a printed stack whose code is in these folders, innermost first.
+func TraceFrames(stack string, folders []string) []string {
 	var frames []string
 	for _, found := range traceStackFrame.FindAllStringSubmatch(stack, -1) {
-		if traceIsOwnCode(found[2], folder) {
-			frames = append(frames, tracePlace(found[1], found[2], found[3]))
+		if traceIsOwnCode(found[2], folders) {
+			frames = append(frames, tracePlace(found[1], found[2], found[3], folders))
 		}
 	}
 	return frames
@@ -712,20 +719,28 @@ var traceGoroutine = func() string {
 	return strings.Fields(string(stack[:runtime.Stack(stack, false)]))[1]
 }
 
-// traceFolder contains your code.
-var traceFolder = func() string {
+// traceFolders contain your code.
+var traceFolders = func() []string {
 	_, file, _, _ := runtime.Caller(0)
-	return path.Dir(file)
+	return []string{path.Dir(file)}
 }()
 
-func traceIsOwnCode(file, folder string) bool {
-	return strings.HasPrefix(file, folder+"/") && path.Base(file) != "trace.go"
+func traceIsOwnCode(file string, folders []string) bool {
+	for _, folder := range folders {
+		if strings.HasPrefix(file, folder+"/") {
+			return path.Base(file) != "trace.go"
+		}
+	}
+	return false
 }
 
-// tracePlace returns a text such as "ticker, raft.go:12".
-func tracePlace(function, file string, line interface{}) string {
-	function = path.Ext(traceClosureSuffix.ReplaceAllString(function, ""))
-	return fmt.Sprintf("%s, %s:%v", strings.TrimPrefix(function, "."), path.Base(file), line)
+// tracePlace returns a text such as "ticker, raft.go:12". It names the folder if there are several.
+func tracePlace(function, file string, line interface{}, folders []string) string {
+	function, name := path.Ext(traceClosureSuffix.ReplaceAllString(function, "")), path.Base(file)
+	if len(folders) > 1 {
+		name = path.Join(path.Base(path.Dir(file)), name)
+	}
+	return fmt.Sprintf("%s, %s:%v", strings.TrimPrefix(function, "."), name, line)
 }
 
 var traceClosureSuffix = regexp.MustCompile(`(\.(func|gowrap|deferwrap)?\d+|\[\.\.\.\])+$`)
@@ -733,15 +748,25 @@ var traceClosureSuffix = regexp.MustCompile(`(\.(func|gowrap|deferwrap)?\d+|\[\.
 // traceSite is the place in your code that has called the tracer.
 type traceSite struct {
 	where       string
-	isPanicking bool // the call is a deferred one, and a panic has interrupted the function
+	caller      string // of the function at where
+	isPanicking bool   // the call is a deferred one, and a panic has interrupted the function
 }
 
 var traceSites sync.Map // by the program counters of a stack
 
 func traceCaller() string { return traceCallSite().where }
 
+// traceSender also names the caller of a helper such as sendAppendEntries, which says little by itself.
+func traceSender() string {
+	site := traceCallSite()
+	if site.caller != "" && strings.HasPrefix(strings.ToLower(site.where), "send") {
+		return site.where + " ← " + site.caller
+	}
+	return site.where
+}
+
 func traceCallSite() (site traceSite) {
-	var callers [10]uintptr
+	var callers [12]uintptr
 	count := runtime.Callers(3, callers[:])
 	if known, found := traceSites.Load(callers); found {
 		return known.(traceSite)
@@ -751,8 +776,13 @@ func traceCallSite() (site traceSite) {
 		var frame runtime.Frame
 		frame, more = frames.Next()
 		site.isPanicking = site.isPanicking || frame.Function == "runtime.gopanic"
-		if site.where == "" && traceIsOwnCode(frame.File, traceFolder) {
-			site.where = tracePlace(frame.Function, frame.File, frame.Line)
+		if site.caller != "" || !traceIsOwnCode(frame.File, traceFolders) {
+			continue
+		}
+		if place := tracePlace(frame.Function, frame.File, frame.Line, traceFolders); site.where == "" {
+			site.where = place
+		} else {
+			site.caller = place
 		}
 	}
 	traceSites.Store(callers, site)

@@ -48,7 +48,12 @@ type Server struct{ services []*Service }
 func MakeServer() *Server                       { return &Server{} }
 func (s *Server) AddService(service *Service)   { s.services = append(s.services, service) }
 func MakeService(receiver interface{}) *Service { return &Service{reflect.ValueOf(receiver)} }
-func ServerOf(receiver interface{}) *Server     { return &Server{[]*Service{MakeService(receiver)}} }
+
+func ServerOf(receiver interface{}) *Server {
+	server := MakeServer()
+	server.AddService(MakeService(receiver))
+	return server
+}
 
 type ClientEnd struct {
 	network         *Network
@@ -91,7 +96,7 @@ func (e *ClientEnd) Call(method string, args, reply interface{}) bool {
 	if service := e.reach(); service != nil {
 		// As in the course, the handler has its own goroutine.
 		req, done := request{e.endname, reflect.TypeOf(args), Encode(args)}, make(chan []byte)
-		go func() { done <- service.dispatch(strings.TrimPrefix(method, "Raft."), req) }()
+		go func() { done <- service.dispatch(method[strings.Index(method, ".")+1:], req) }()
 		if results := <-done; e.reach() == service {
 			Decode(results, reply)
 			return true

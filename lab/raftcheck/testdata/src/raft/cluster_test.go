@@ -24,6 +24,7 @@ type cluster struct {
 var (
 	takesSnapshots bool
 	applied        sync.Map // by server and command
+	rafts          sync.Map // by server
 )
 
 func newCluster(t *testing.T, withSnapshots bool) *cluster {
@@ -61,6 +62,7 @@ func (c *cluster) restart(i int) {
 }
 
 func onApply(server int, rf *Raft, m ApplyMsg) {
+	rafts.Store(server, rf)
 	applied.Store([2]interface{}{server, m.Command}, true)
 	if takesSnapshots && m.CommandIndex%5 == 0 {
 		rf.Snapshot(m.CommandIndex)
@@ -84,4 +86,24 @@ func (c *cluster) agree(command int) {
 		}
 	}
 	fail(c.t, fmt.Sprint("no agreement on ", command))
+}
+
+// locked calls a function with the mutex of a server. Requires: the server has applied a command.
+func locked(server int, action func(rf *Raft)) {
+	found, _ := rafts.Load(server)
+	rf := found.(*Raft)
+	rf.Lock()
+	defer rf.Unlock()
+	action(rf)
+}
+
+func (c *cluster) leader() (leader int) {
+	for i := 0; i < servers; i++ {
+		locked(i, func(rf *Raft) {
+			if rf.mode == "leader" && !c.isCutOff[i] {
+				leader = i
+			}
+		})
+	}
+	return leader
 }

@@ -136,11 +136,10 @@ func (rf *Raft) tick(applyCh chan ApplyMsg) {
 func (rf *Raft) onTimeout() {
 	if rf.mode == "leader" {
 		rf.deadline = time.Now().Add(50 * time.Millisecond)
+	} else if rf.hasLostTimer() {
+		return
 	} else {
-		rf.observe(rf.disk.Epoch + 1)
-		rf.mode, rf.disk.Voted = "candidate", rf.me
-		rf.resetTimer()
-		rf.persist()
+		rf.campaign()
 	}
 	// The order of a map must depend only on the seed.
 	others := map[int]bool{(rf.me + 1) % 3: true, (rf.me + 2) % 3: true}
@@ -167,7 +166,25 @@ func (rf *Raft) askForVote(peer int, args VoteArgs) {
 	if reply.Success && rf.mode == "candidate" && rf.disk.Epoch == args.Term {
 		next := rf.last() + 1
 		rf.mode, rf.nextIndex, rf.match, rf.deadline = "leader", []int{next, next, next}, make([]int, 3), time.Now()
+		if bug == "old timer" {
+			go rf.fireOldTimer()
+		}
 	}
+}
+
+// fireOldTimer is the election timer of the candidate that has become the leader.
+func (rf *Raft) fireOldTimer() {
+	time.Sleep(100 * time.Millisecond)
+	rf.Lock()
+	defer rf.Unlock()
+	rf.campaign()
+}
+
+func (rf *Raft) campaign() {
+	rf.observe(rf.disk.Epoch + 1)
+	rf.mode, rf.disk.Voted = "candidate", rf.me
+	rf.resetTimer()
+	rf.persist()
 }
 
 func (rf *Raft) callWrongly(peer *labrpc.ClientEnd, args VoteArgs) {
@@ -186,7 +203,17 @@ func (rf *Raft) callWrongly(peer *labrpc.ClientEnd, args VoteArgs) {
 	}
 }
 
+// hasLostTimer reports whether the server has once led, and has not started its timer again.
+func (rf *Raft) hasLostTimer() bool { return bug == "blocked channel" && rf.nextIndex != nil }
+
+func (rf *Raft) wakeTimer() {
+	if rf.hasLostTimer() {
+		make(chan bool) <- true // at: blocked channel
+	}
+}
+
 func (rf *Raft) RequestVote(args *VoteArgs, reply *Reply) {
+	defer rf.wakeTimer()
 	rf.Lock()
 	defer rf.Unlock()
 	rf.observe(args.Term)
@@ -209,7 +236,13 @@ func (rf *Raft) replicate(peer int, args AppendArgs) {
 	if rf.misbehave(args) {
 		return
 	}
+	if bug == "late reply" && rf.mode != "leader" {
+		return
+	}
 	defer rf.Unlock()
+	if bug == "wrong term" {
+		reply.Term = args.Term
+	}
 	rf.observe(reply.Term)
 	if rf.mode != "leader" || rf.disk.Epoch != args.Term {
 		return
@@ -242,7 +275,7 @@ func (rf *Raft) AppendEntries(args *AppendArgs, reply *Reply) {
 	defer rf.Unlock()
 	rf.observe(args.Term)
 	reply.Term, reply.Hint = rf.disk.Epoch, rf.decided+1
-	if args.Term < rf.disk.Epoch {
+	if args.Term < rf.disk.Epoch && bug != "old term" {
 		return
 	}
 	rf.mode = "follower"
