@@ -33,7 +33,7 @@ export function stepsOf(chain: RunEvent[]): Step[] {
 export function sourceOfStep(event: RunEvent): string {
   const { line, where } = event.record;
   return isForeign(event)
-    ? say(`output line ${line}`, `输出第 ${line} 行`) + (where ? ` · ${where}` : "")
+    ? [line && say(`output line ${line}`, `输出第 ${line} 行`), where].filter(Boolean).join(" · ")
     : sourceOf(describe(event));
 }
 

@@ -20,6 +20,7 @@ import {
 
 const withOthers = process.argv[2] === "others";
 const folder = mkdtempSync(`${tmpdir()}/quorate-foreign-`);
+const LAPTOP = { viewport: { width: 1366, height: 650 } }; // what a browser leaves of 768 pixels
 const PAGE = `file://${ROOT}web/dist/timeline.html`;
 
 cpSync(`${ROOT}web/tests/rafts`, folder, { recursive: true });
@@ -497,7 +498,7 @@ await test("the page omits the rules that read what the tracer is unsure about, 
         await textOf(page, "main"),
         /forgot its vote|too few nodes|without a majority|defects/,
       );
-      assert.match(await textOf(page, ".notice"), /unsure about.*omits all rules/);
+      assert.match(await textOf(page, ".notice"), /not certain which.*omits all rules/);
     }
   }
   for (const part of ["term", "role", "vote", "commit", "log", "messages"]) {
@@ -622,6 +623,30 @@ await test("a bad line is reported with its number and field, and turns proofs i
   await screenshot(page, "foreign-defects");
   await drop(page, "PASS\n");
   assert.match(await textOf(page, ".notice"), /test.log contains no line with the field “raft”/);
+});
+
+await test("raftcheck's page names five common bugs, and shows their code on a laptop", async () => {
+  const env = { ...process.env, CGO_ENABLED: "0", GOCACHE: process.env.GOCACHE ?? `${BUILD}/go` };
+  execFileSync("go", ["build", "-buildvcs=false", "-o", folder, "./lab/raftcheck"], { cwd: ROOT, env });
+  cpSync(`${ROOT}lab/raftcheck/testdata/src`, `${folder}/src`, { recursive: true });
+  for (const [name, title, code] of [
+    ["OldTimer", /began an election while it was the leader/, /rf.campaign\(\)/],
+    ["BlockedChannel", /^The run failed.*stopped answering requests.*blocked in wakeTimer/, /<- true/],
+    ["OldTerm", /acted on a message of an old term/, /func \(rf \*Raft\) AppendEntries/],
+    ["IgnoredTerm", /ignored a higher term.*reply.Term/, /rf.Lock/],
+    ["LateReply", /^The run failed. n\d never released the mutex that it locked in replicate/, /rf.Lock/],
+  ]) {
+    spawnSync(`${folder}/raftcheck`, ["-run", name, "-seed", "2"], { cwd: `${folder}/src`, env });
+    const page = await open(`file://${folder}/src/raftcheck.html`, LAPTOP);
+    await page.locator("header nav button").first().click();
+    await screenshot(page, `raftcheck-${name}`);
+    assert.match(await textOf(page, ".heading"), title);
+    assert.match(await textOf(page, ".side .excerpt"), code);
+    assert.match(await textOf(page, ".origin"), /busy machine/);
+    assert.doesNotMatch(await textOf(page, "main"), /output line|trace\.go|undefined/);
+    assert.ok((await page.locator("canvas").boundingBox()).height >= 200, name);
+    await checkAccessibility(page);
+  }
 });
 
 await test("the example in the description of the format is a correct trace", async () => {

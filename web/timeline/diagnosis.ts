@@ -28,7 +28,7 @@ export interface Diagnosis {
 // Returns a diagnosis for each broken rule: the possible causes, beginning with the best, and then the other bugs.
 export function diagnose(run: Run, foreign: ForeignTrace, logs: Logs): Diagnosis[] {
   const mistakes = findMistakes(run.events, logs, run.nodes, foreign.unsure);
-  const suspicions = findSuspicions(run, logs, foreign.unsure);
+  const suspicions = findSuspicions(run, logs, foreign);
   const causes = run.violation === undefined ? [] : causesOf(run, foreign, logs, mistakes, suspicions);
   const ofRules = groupByRule([...mistakes, ...suspicions]);
   const diagnoses = new Map<string, Diagnosis>();

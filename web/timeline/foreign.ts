@@ -1,13 +1,13 @@
 // Translates a foreign trace into the records of a run (run.ts), so that the same rules check all programs.
 //
-// Each record has the field `line`. A state line becomes the effects of the message that has caused it, or else an
+// Each record has the field `line`, which is 0 if the user has no file with the trace. A state line becomes the effects of the message that has caused it, or else an
 // event of its own. These events exist only here: `state`, `send` and `end`.
 import { say } from "../common/page";
 import { isOlderLog, parsePosition } from "../run/phrases";
-import { Run, type TraceRecord } from "../run/run";
+import { Run, type TraceRecord, entryOf } from "../run/run";
 import { type Line, type Report, type Part, keyOfRequest, parseLines } from "./foreign_lines";
 import type { Entry } from "./logs";
-import type { Halt, Test, TextLine } from "./test_output";
+import type { Goroutines, Halt, Test, TextLine } from "./test_output";
 
 export interface ForeignTrace {
   entries: Map<string, Entry>; // by position
@@ -15,6 +15,8 @@ export interface ForeignTrace {
   defects: Map<string, TextLine[]>;
   unsure: Set<Part>; // the page omits the rules that read these parts of the trace
   halt?: Halt;
+  goroutines: Goroutines[];
+  isBusy?: boolean;
   partial?: Line; // the state in the critical section that a panic has interrupted
   lastServer?: number; // the server that has printed the last line
 }
@@ -37,16 +39,25 @@ type Fields = Record<string, any>;
 // A request counts as an effect of the previous event if it follows within this many microseconds.
 const SAME_EVENT = 1000;
 
-export function translate(texts: TextLine[], { failure, halt }: Test): { run: Run; foreign: ForeignTrace } {
+const CONTRADICTION: [string, string] = [
+  "Your messages and your state contradict each other. Perhaps a field does not mean what its name says, or a reply struct is used twice.",
+  "你的消息和状态互相矛盾。也许某个字段的含义与名字不符，或者同一个应答结构体被用了两次。",
+];
+
+export function translate(texts: TextLine[], test: Test): { run: Run; foreign: ForeignTrace } {
+  const { failure, halt, repeat, isBusy, goroutines = [] } = test;
   const defects: ForeignTrace["defects"] = new Map();
-  const report: Report = (source, english, chinese) => {
-    const lines = defects.get(say(english, chinese)) ?? [];
-    lines.push(source);
-    defects.set(say(english, chinese), lines);
+  const reportOfProgram: Report = (source, english, chinese) => {
+    const lines = entryOf(defects, say(english, chinese), () => []);
+    if (!repeat) {
+      lines.push(source);
+    }
   };
+  // The advice about other defects is for the author of the tracer.
+  const report: Report = (source, ...texts) => reportOfProgram(source, ...(repeat ? CONTRADICTION : texts));
   const { lines, end, unsure, partial } = parseLines(texts, report);
   findCauses(lines);
-  const translator = new Translator(lines, unsure, report);
+  const translator = new Translator(lines, unsure, report, reportOfProgram, !repeat);
   lines.forEach((line) => translator.add(line));
   translator.finish(end);
   const { run, entries } = translator;
@@ -60,6 +71,8 @@ export function translate(texts: TextLine[], { failure, halt }: Test): { run: Ru
       defects,
       unsure,
       halt,
+      goroutines,
+      isBusy,
       partial,
       lastServer: lines.findLast(({ id, role }) => id || role)?.server,
     },
@@ -109,6 +122,8 @@ class Translator {
     private lines: Line[],
     private unsure: Set<Part>,
     private report: Report,
+    private reportOfProgram: Report, // for defects that may be bugs of the traced program
+    private hasFile: boolean,
   ) {
     for (const { server, term, time } of lines.filter(
       ({ raft, rpc }) => raft === "call" && rpc === "RequestVote",
@@ -171,7 +186,7 @@ class Translator {
       node: line.server,
       kind: isActive ? "fault" : "fault-ends",
       name,
-      line: line.source.number,
+      line: this.hasFile ? line.source.number : 0,
     });
   }
 
@@ -361,10 +376,10 @@ class Translator {
       commitIndex > Math.max(server.commit, server.log.length) &&
       !this.unsure.has("log")
     ) {
-      this.report(
+      this.reportOfProgram(
         line.source,
-        "The field “commitIndex” of a leader lies beyond its log. Check that the trace has all entries, and how you advance commitIndex.",
-        "领导者的字段“commitIndex”超出了它的日志。请检查记录是否包含所有条目，以及推进 commitIndex 的代码。",
+        "The commitIndex of a leader lies beyond the last known entry of its log. Check how you advance commitIndex.",
+        "领导者的 commitIndex 超出了它日志里最后一个已知的条目。请检查推进 commitIndex 的代码。",
       );
     }
     server.role = isWaiting ? "follower" : role;
@@ -385,10 +400,10 @@ class Translator {
   // Reports the usual mistakes in the tracing, which would look like mistakes of the program.
   private checkState(server: Server, line: Line) {
     if (line.unlocked) {
-      this.report(
+      this.reportOfProgram(
         line.source,
-        "The state has changed while the mutex was free. Hold it for each change (go test -race finds the place), and call Start after the state is restored.",
-        "状态在没有加锁时发生了变化。请在每次修改时持有锁（go test -race 能找到位置），并在恢复状态之后再调用 Start。",
+        "The state has changed while the mutex was free. Hold it for each change. The flag -race finds the place.",
+        "状态在没有加锁时发生了变化。请在每次修改时持有锁。用 -race 可以找到位置。",
       );
     }
     const length = (line.firstIndex ?? 1) - 1 + (line.log?.length ?? Infinity);
@@ -474,7 +489,7 @@ class Translator {
       in_term: before.term,
       kind: fields.kind,
       name: fields.name,
-      line: line.source.number,
+      line: this.hasFile ? line.source.number : 0,
       where: line.where,
       voted_for: server.vote,
       commit_before: before.commit,

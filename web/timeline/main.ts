@@ -110,8 +110,9 @@ async function showTest({ files, tests }: Output, test: Test, selection: Selecti
     );
   }
   const command = test.repeat ?? [...new Set(test.spans.map(({ file }) => file.name))].join(" ");
+  const code = selection.dropped ? undefined : packed.code;
   timeline = new Timeline(
-    { run, foreign, command, clock: "shared", omitted: 0, names: new Map() },
+    { run, foreign, code, command, clock: "shared", omitted: 0, names: new Map() },
     menuOf(tests, test),
     noticeOf(notices),
     selection.rule,
@@ -176,7 +177,8 @@ function noticesOf({ defects, unsure }: ForeignTrace, length: number): HTMLEleme
   const texts = [...defects].map(([text, lines]) => {
     const places = lines.slice(0, LISTED_LINES).map(({ file, number }) => `${file}:${number}`);
     const more = lines.length - places.length;
-    return `${places.join(", ")}${more > 0 ? say(` and ${more} more lines`, ` 及另外 ${more} 行`) : ""}: ${text}`;
+    const rest = more > 0 ? say(` and ${more} more lines`, ` 及另外 ${more} 行`) : "";
+    return places.length > 0 ? `${places.join(", ")}${rest}: ${text}` : text;
   });
   if (texts.length > 0) {
     texts.unshift(
@@ -190,8 +192,8 @@ function noticesOf({ defects, unsure }: ForeignTrace, length: number): HTMLEleme
     const parts = listOf([...unsure].map((part) => PARTS[part]));
     texts.unshift(
       say(
-        `The tracer is unsure about ${parts}. The page does not show this, and omits all rules that need it. The output of raftcheck says how to settle it.`,
-        `记录程序无法确定${parts}。页面不显示这些内容，也略去了需要它们的所有规则。解决办法见 raftcheck 的输出。`,
+        `It is not certain which fields hold ${parts}. The page does not show this, and omits all rules that need it. The output of raftcheck says how to settle it.`,
+        `无法确定哪些字段保存了${parts}。页面不显示这些内容，也略去了需要它们的所有规则。解决办法见 raftcheck 的输出。`,
       ),
     );
   }

@@ -15,6 +15,7 @@ import {
   isRestart,
   stateAfter,
 } from "../run/run";
+import type { ForeignTrace } from "./foreign";
 import type { Part } from "./foreign_lines";
 import type { Logs } from "./logs";
 import {
@@ -27,6 +28,7 @@ import {
   mistakeOf,
   rulesWithout,
 } from "./mistakes";
+import type { Goroutines } from "./test_output";
 
 // A node should react to a message within this many microseconds, even if it polls.
 const REACTION_TIME = 100_000;
@@ -48,7 +50,7 @@ class Past {
   winner?: RunEvent; // as a candidate, it has heard from the leader of its term
   newerTerm?: RunEvent; // it has heard of a term that it has not adopted
   newerCandidate?: RunEvent; // it has refused a vote in a term that it has not adopted
-  unanswered: RunEvent[] = []; // the requests since its last reply or change
+  unanswered: RunEvent[] = []; // the requests since its last reply
   unapplied?: RunEvent; // since this event, it has had a committed entry to apply, and has applied none
   applied = 0;
   inherited = 0; // the length of its log when it was elected
@@ -74,7 +76,7 @@ class Past {
   private addToElection(event: RunEvent) {
     const { name, from, term, granted } = event.record;
     const after = stateAfter(event);
-    const isRefusal = name === "request-vote" && !effectOf(event, "sends")?.granted;
+    const isRefusal = name === "request-vote" && effectOf(event, "sends")?.granted === false;
     if (after.role !== "candidate" || (campaigns(event) && this.splitVotes.at(-1) !== this.reset)) {
       this.splitVotes = [];
     }
@@ -111,9 +113,10 @@ class Past {
     } else if (term > after.in_term && (isCurrentReply || name === "append")) {
       this.newerTerm ??= event;
     }
-    if (event.effects.length > 0 && name !== "send") {
+    const isRequest = ["append", "request-vote", "install-snapshot"].includes(name);
+    if (isRequest && effectOf(event, "sends")) {
       this.unanswered = [];
-    } else if (["append", "request-vote", "install-snapshot"].includes(name) && term >= after.in_term) {
+    } else if (isRequest && term >= after.in_term) {
       this.unanswered.push(event);
     }
     if (name === "applied") {
@@ -186,6 +189,7 @@ interface Context {
   interval: number; // the typical time between two requests of a leader to a follower, if it is longer than a burst
   applied: Set<number>; // the indexes that any node applies
   unsure: Set<Part>;
+  goroutines: Goroutines[];
 }
 
 const campaigns = (event: RunEvent) => effectOf(event, "happened", "became candidate") !== undefined;
@@ -204,18 +208,23 @@ function resetsTimer(event: RunEvent): boolean {
 export const medianOf = (values: number[]): number | undefined =>
   values.sort((a, b) => a - b)[values.length >> 1];
 
-function blocked(event: RunEvent, { past: { unanswered } }: Context): Finding {
+function blocked(event: RunEvent, { past: { unanswered }, goroutines }: Context): Finding {
   const holder = unanswered.at(-1)?.record.locked_by;
+  const sender = goroutines.find(
+    ({ state, servers }) => state.startsWith("chan send") && servers?.includes(`n${event.node}`),
+  )?.where;
   if (unanswered.length >= 3 && event.time - unanswered[0].time > (holder ? REACTION_TIME : BLOCKED_TIME)) {
     const text = say(
       `n${event.node} has received ${unanswered.length} requests since step $1, and answers none of them. ` +
         (holder ? `Its mutex is still held: it was locked in ${holder}. ` : "") +
+        (sender ? `A goroutine is blocked in ${sender}, where it sends to a channel. ` : "") +
         "Look for a return without Unlock, a second Lock, or a send to a channel that no goroutine reads.",
       `从第 $1 步起，n${event.node} 收到了 ${unanswered.length} 个请求，却一个也没有应答。` +
         (holder ? `它的锁一直没有释放，加锁的位置是 ${holder}。` : "") +
+        (sender ? `有一个 goroutine 阻塞在 ${sender}，它在那里向 channel 发送。` : "") +
         "请检查：是否返回前忘了解锁、重复加锁，或者往没有 goroutine 接收的 channel 里发送。",
     );
-    return { text, related: [unanswered[0]], where: holder };
+    return { text, related: [unanswered[0]], where: holder ?? sender };
   }
 }
 
@@ -727,7 +736,7 @@ function intervalOfRequests({ replicas }: Run): number {
 }
 
 // Returns the suspicions in the order of the rules. If a symptom lasts, the result has its last event.
-export function findSuspicions(run: Run, logs: Logs, unsure: Set<Part>): Mistake[] {
+export function findSuspicions(run: Run, logs: Logs, { unsure, goroutines }: ForeignTrace): Mistake[] {
   const [timeouts, heartbeats]: number[][] = [[], []];
   const applied = new Set<number>();
   const hasPreVote = run.events.some((event) => effectOf(event, "sends", "pre-vote"));
@@ -754,7 +763,7 @@ export function findSuspicions(run: Run, logs: Logs, unsure: Set<Part>): Mistake
   const rules = rulesWithout(unsure, RULES);
   const found = rules.map(() => new Map<RunEvent, Mistake>()); // by the event at which the symptom begins
   forEachEvent(run, (event, past) => {
-    const context = { run, logs, past, timeout, heartbeat, interval, applied, unsure };
+    const context = { run, logs, past, timeout, heartbeat, interval, applied, unsure, goroutines };
     rules.forEach((rule, i) => {
       const mistake = mistakeOf(rule, event, context);
       if (mistake) {

@@ -13,7 +13,9 @@ export interface Test {
   name: string; // empty if the output does not name the test
   failure?: string; // the message of the test, if it has failed
   halt?: Halt;
-  repeat?: string; // the command that repeats the run
+  repeat?: string; // the command that repeats the run; the user has then not written the tracer
+  isBusy?: boolean; // the run has imitated a busy machine
+  goroutines?: Goroutines[];
   length: number; // the number of lines in its trace
   spans: Span[];
 }
@@ -26,6 +28,14 @@ export interface Halt {
   stack: string[]; // places, the innermost first
   blocked?: string; // Go's word for the state of the mutex's holder
   waiting?: string[]; // the places that wait for the mutex
+}
+
+// The goroutines that had long been blocked at one place when the test failed.
+export interface Goroutines {
+  where: string;
+  state: string; // Go's word for it, such as "chan send"
+  servers?: string[];
+  seconds: number;
 }
 
 // A part of a file in which all lines of a trace belong to the same test.
@@ -153,11 +163,12 @@ class Tests {
 // Copies the fields of a `run` or `end` line. foreign_lines.ts reports a line that is invalid.
 function addOutcome(test: Test, text: string) {
   try {
-    const { seed, repeat, kind, failure, server, where, stack, blocked, waiting } = JSON.parse(
-      text.slice(text.indexOf("{")),
-    );
+    const { seed, repeat, busy, goroutines, kind, failure, server, where, stack, blocked, waiting } =
+      JSON.parse(text.slice(text.indexOf("{")));
     test.name += seed === undefined ? "" : ` seed ${seed}`;
     test.repeat ??= repeat?.toString();
+    test.isBusy ??= busy;
+    test.goroutines ??= goroutines;
     test.failure ??= failure?.toString();
     if (kind === "panic" || kind === "deadlock") {
       test.halt = { kind, server, where, stack: stack?.split("\n").filter(Boolean) ?? [], blocked, waiting };

@@ -1,5 +1,6 @@
 // Reads the run that quorate-lab has written into this page. src/diagnosis/timeline_page.h describes the format.
 import { Run, type TraceRecord } from "../run/run";
+import type { Code } from "./code";
 import type { ForeignTrace } from "./foreign";
 import { mergeByCausality } from "./merge";
 
@@ -24,6 +25,7 @@ export interface Recording {
   names: Map<number, string>; // by node: the name and the id of a real member
   configuration?: string; // the first members, such as `{1,2,3}+{4}`
   foreign?: ForeignTrace; // only for the trace of another program
+  code?: Code;
 }
 
 // In a run without a clock, the events are this far apart.

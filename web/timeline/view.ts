@@ -6,6 +6,7 @@ import { type RunEvent, firstFrom } from "../run/run";
 import { type Step, listOfSteps, stepsOf } from "../run/steps";
 import { describe } from "../run/words";
 import { Chart } from "./chart";
+import { excerptsOf, listOfGoroutines } from "./code";
 import { listOfFields, tableOfLogs } from "./details";
 import { Filters } from "./filters";
 import { Logs } from "./logs";
@@ -15,6 +16,8 @@ import { type Recording, STEP_MICROS } from "./unpack";
 
 const LISTED_EVENTS = 40;
 const LISTED_FRAMES = 8;
+const SHOWN_EXCERPTS = 2;
+const LANE_HEIGHT = 42; // in pixels, so that the labels fit between two lanes
 // The list of events is updated after the view has stood still for this many milliseconds.
 const LIST_DELAY = 150;
 const NO_FINDING = say("The trace proves no mistake.", "记录没有证明任何错误。");
@@ -103,12 +106,19 @@ export class Timeline {
       button("+", () => chart.zoom(2), say("Zoom in", "放大")),
     ];
     const legend = html("p", { class: "legend small" }, ...roles, this.hint, ...zoom);
+    const canvas = html("div", { class: "canvas" }, chart.canvas);
+    canvas.style.minHeight = `${Math.min(80 + LANE_HEIGHT * recording.run.nodes.length, 360)}px`;
     const figure = html(
       "div",
       { class: "figure" },
-      html("div", { class: "canvas" }, chart.canvas),
+      canvas,
       legend,
-      this.filters.render(),
+      html(
+        "details",
+        { class: "small", open: isTall() },
+        html("summary", {}, say("Filters", "筛选")),
+        this.filters.render(),
+      ),
     );
     document.body.replaceChildren(
       header([...navigation, ...this.menu]),
@@ -124,7 +134,7 @@ export class Timeline {
   }
 
   private showStory(story: Story, steps = story.steps) {
-    const { run, foreign } = this.recording;
+    const { run, foreign, code } = this.recording;
     const other = steps === story.steps ? story.allSteps : story.steps;
     const otherLabel =
       other === story.steps
@@ -163,7 +173,11 @@ export class Timeline {
           );
     this.showSteps(
       steps,
-      [!foreign && primer(this.recording), html("h2", { class: "small" }, heading)],
+      [
+        !foreign && primer(this.recording),
+        ...excerptsOf(`${story.where} ${this.lead.textContent}`, code).slice(0, SHOWN_EXCERPTS),
+        html("h2", { class: "small" }, heading),
+      ],
       [
         !foreign &&
           html(
@@ -174,6 +188,7 @@ export class Timeline {
           ),
         other && button(otherLabel, () => this.showStory(story, other)),
         this.listOfStories(story),
+        listOfGoroutines(foreign?.goroutines ?? [], code),
       ],
     );
     if (story.interval) {
@@ -271,14 +286,22 @@ export class Timeline {
       tableOfLogs(event, this.logs, event.group || this.filters.group),
       html("p", { class: "small" }, key),
     ];
+    const [excerpt] = excerptsOf(event.record.where ?? "", this.recording.code);
+    const areFieldsOpen = this.details.querySelector("details")?.open ?? (isTall() && !this.recording.code);
     const fields = [
       html(
         "h2",
         { class: "small" },
-        say(`The fields of step ${number}`, `第 ${number} 步的字段`),
+        say(`Step ${number}`, `第 ${number} 步`),
         button(say("Why did this happen?", "为什么会这样？"), () => this.showCauses(event)),
       ),
-      listOfFields(event),
+      excerpt,
+      html(
+        "details",
+        { class: "small", open: areFieldsOpen },
+        html("summary", {}, say("Fields", "字段")),
+        listOfFields(event),
+      ),
     ];
     this.details.replaceChildren(html("div", {}, ...logs), html("div", {}, ...fields));
   }
@@ -393,7 +416,7 @@ export class Timeline {
 
   // Returns the command that has produced the run, and the names of real members.
   private origin(): HTMLElement {
-    const { command, names, omitted } = this.recording;
+    const { command, names, omitted, foreign } = this.recording;
     return html(
       "div",
       { class: "origin small" },
@@ -404,10 +427,15 @@ export class Timeline {
           {},
           say(`The first ${omitted} lines of the trace are omitted.`, `记录的前 ${omitted} 行已省略。`),
         ),
+      foreign?.isBusy &&
+        html("p", {}, say("This seed imitates a busy machine.", "这个种子模拟一台繁忙的机器。")),
       html("code", {}, command),
     );
   }
 }
+
+// On the screen of a laptop, the diagram needs the room of the filters and the fields.
+const isTall = () => innerHeight >= 820;
 
 // Returns whether the event is a fault, or whether a node gains or loses the leadership in it.
 function isMilestone(event: RunEvent): boolean {
