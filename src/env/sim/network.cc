@@ -93,7 +93,8 @@ Instant Network::arrival(const Machine& from, const Machine& to, std::size_t byt
   Link& one = link(from, to);
   one.free_at = std::max(one.free_at, event_queue_.now());
   if (one.bytes_per_us > 0) {
-    one.free_at += Duration{static_cast<Duration::rep>(bytes / one.bytes_per_us)};
+    one.free_at +=
+        Duration{static_cast<Duration::rep>(static_cast<double>(bytes) / one.bytes_per_us)};
   }
   return one.free_at + one.draw_latency(random_);
 }

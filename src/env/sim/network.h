@@ -29,10 +29,10 @@ class Port;
 // The link from one machine to another, in one direction.
 struct Link {
   Latency latency{Duration{100}, Duration{800}, 2000};
-  Duration delay{0};                  // the longest additional latency, which a fault has caused
-  std::uint64_t bytes_per_us = 1000;  // 0: unlimited
-  std::uint32_t cuts = 0;             // the number of active faults that cut the link
-  Instant free_at;                    // the time at which all previous data has been sent
+  Duration delay{0};           // the longest additional latency, which a fault has caused
+  double bytes_per_us = 1000;  // 0: unlimited
+  std::uint32_t cuts = 0;      // the number of active faults that cut the link
+  Instant free_at;             // the time at which all previous data has been sent
   Instant black_hole_at = Instant::min();  // when a black hole last broke the link's streams
 
   Duration draw_latency(Random& random) const {

@@ -125,7 +125,7 @@ TEST_F(NodeScenarios, AMemberBehindASlowLinkReceivesMissingEntriesOnlyOnce) {
   const std::string last = "k" + std::to_string(kCommands - 1);
   const auto arrived = [&] { return get(behind, last, ReadKind::kLocal).size() == kLarge; };
   EXPECT_TRUE(world.run_until(arrived, 60s));
-  const Duration once{kCommands * kLarge / line.bytes_per_us};
+  const Duration once{kCommands * kLarge / 3};
   EXPECT_LT(line.free_at - began, 2 * once);
   EXPECT_TRUE(is_leader(first));
 }

@@ -7,9 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "base/assert.h"
+#include "tests/simulated/transport/simulated_node.h"
 #include "transport/frame_stream.h"
-#include "transport/simulated_network_test.h"
 
 namespace quorate::net {
 namespace {
@@ -21,122 +20,37 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::Not;
 using ::testing::SizeIs;
-
-constexpr FrameType kTestFrame = FrameType{16};
-constexpr ClusterId kCluster{77};
-
-// A node that records its events as text.
-class Node : public TransportEvents {
- public:
-  Node(testing::World& world, std::uint64_t id, TransportOptions options = {},
-       Versions versions = kThisBuild, ClusterId cluster = kCluster)
-      : env_(world),
-        actor_(env_.start_actor("node",
-                                [this] {
-                                  ++turns;
-                                  transport->begin_turn();
-                                  in_turn();
-                                  actor_->alarm(transport->turn());
-                                })),
-        address{"host", static_cast<std::uint16_t>(1000 + id)},
-        transport(std::make_unique<Transport>(env_, *actor_,
-                                              Hello{.cluster = cluster,
-                                                    .from = NodeId{id},
-                                                    .incarnation = Incarnation{id * 100},
-                                                    .to = {},
-                                                    .versions = versions,
-                                                    .channel = {},
-                                                    .features = 0,
-                                                    .address = env::describe(address)},
-                                              options, Random{id}, *this)) {
-    QUORATE_ASSERT(transport->listen(address).has_value());
-  }
-
-  void knows(const Node& other) { transport->set_peer(other.id(), other.address); }
-  [[nodiscard]] NodeId id() const { return NodeId{address.port - 1000U}; }
-  SendResult send(const Node& to, std::string_view text, Channel channel = Channel::kLog) {
-    return transport->send(to.id(), channel, kTestFrame, Bytes::copy_of(text));
-  }
-  void wake() { actor_->wake(); }
-  [[nodiscard]] bool reaches(const Node& other) const {
-    return std::ranges::all_of(kAllChannels, [&](Channel channel) {
-      return transport->is_connected(other.id(), channel);
-    });
-  }
-
-  Result<void> admit(const Hello& peer) override {
-    return refuses.empty() ? Result<void>{} : Result<void>{invalid(refuses + describe(peer))};
-  }
-  Result<std::string> on_discovery_request(const Bytes& question) override {
-    questions.emplace_back(question.text());
-    return std::string{"somebody"};
-  }
-  void connected(NodeId peer, Channel channel, Incarnation incarnation) override {
-    events.push_back("up " + at(peer, channel) + " " + std::to_string(incarnation.value()));
-  }
-  void disconnected(NodeId peer, Channel channel, const Error& why) override {
-    events.push_back("down " + at(peer, channel) + ": " + why.message);
-  }
-  void received(NodeId peer, Channel channel, Frame frame) override {
-    received_frames.push_back(at(peer, channel) + " " +
-                              std::string{frame.body.text().substr(0, 40)});
-    on_test_frame(peer);
-  }
-  void refused(NodeId peer, Channel channel, const HandshakeRefusal& why) override {
-    refusals.push_back(at(peer, channel) + " " + why.text);
-  }
-  void on_problem(Problem /*problem*/, NodeId /*peer*/, const std::string& what) override {
-    notices.push_back(what);
-  }
-  void answered(NodeId /*peer*/, Channel channel, Duration round_trip) override {
-    if (channel == Channel::kControl) {
-      round_trips.push_back(round_trip);
-    }
-  }
-
-  std::string refuses;
-  std::vector<std::string> events, received_frames, refusals, notices, questions;
-  std::vector<Duration> round_trips;
-  std::function<void(NodeId)> on_test_frame = [](NodeId) {};
-  std::function<void()> in_turn = [] {};
-  int turns = 0;
-
- private:
-  static std::string at(NodeId peer, Channel channel) {
-    return std::to_string(peer.value()) + "/" + std::string{name_of(channel)};
-  }
-  testing::WorldEnv env_;
-  std::unique_ptr<env::Actor> actor_;
-
- public:
-  env::Address address;
-  std::unique_ptr<Transport> transport;
-};
+using ::testing::UnorderedElementsAre;
 
 class Net : public ::testing::Test {
  protected:
   static bool both_reach(const Node& a, const Node& b) { return a.reaches(b) && b.reaches(a); }
-  // Sends frames over a slow connection. The kernel's buffer accepts all bytes immediately. Expects
-  // that the frames arrive and that no node connects again.
-  void expect_to_arrive_slowly(std::size_t frames, std::size_t size) {
-    Node a{world_, 1};
-    Node b{world_, 2};
-    introduce(a, b);
-    world_.bytes_per_second = 100'000;
-    world_.kernel = 8U << 20U;
-    for (std::size_t i = 0; i < frames; ++i) {
-      ASSERT_EQ(a.send(b, std::string(size, 'x')), SendResult::kQueued);
-    }
-    ASSERT_TRUE(world_.run_until([&] { return b.received_frames.size() == frames; }));
-    EXPECT_EQ(world_.connects, 6U);
+  bool run_until(const std::function<bool()>& condition) {
+    return world_.run_until(condition, 1min);
+  }
+  simenv::Link& link(const Node& from, const Node& to) {
+    return world_.network().link(from.machine(), to.machine());
   }
   void introduce(Node& a, Node& b) {
     a.knows(b);
     b.knows(a);
-    ASSERT_TRUE(world_.run_until([&] { return both_reach(a, b); }));
+    ASSERT_TRUE(run_until([&] { return both_reach(a, b); }));
+  }
+  // Sends frames over a slow link. Expects that they arrive, and that their connection stays open.
+  void expect_to_arrive_slowly(std::size_t frames, std::size_t size) {
+    Node a{world_, 1};
+    Node b{world_, 2};
+    introduce(a, b);
+    link(a, b).bytes_per_us = 0.1;
+    for (std::size_t i = 0; i < frames; ++i) {
+      ASSERT_EQ(a.send(b, std::string(size, 'x')), SendResult::kQueued);
+    }
+    ASSERT_TRUE(run_until([&] { return b.received_frames.size() == frames; }));
+    EXPECT_THAT(a.events, Not(Contains(HasSubstr("down 2/log"))));
   }
 
-  testing::World world_;
+  simenv::World world_{1};
+  Host host_{world_, "caller"};
 };
 
 // ---- Frames and pings
@@ -145,8 +59,8 @@ TEST_F(Net, TwoNodesConnectOnAllChannelsAndExchangeTheirIncarnations) {
   Node a{world_, 1};
   Node b{world_, 2};
   introduce(a, b);
-  EXPECT_THAT(a.events, ElementsAre("up 2/control 200", "up 2/log 200", "up 2/bulk 200"));
-  EXPECT_THAT(b.events, ElementsAre("up 1/control 100", "up 1/log 100", "up 1/bulk 100"));
+  EXPECT_THAT(a.events, UnorderedElementsAre("up 2/control 200", "up 2/log 200", "up 2/bulk 200"));
+  EXPECT_THAT(b.events, UnorderedElementsAre("up 1/control 100", "up 1/log 100", "up 1/bulk 100"));
 }
 
 TEST_F(Net, FramesOfOneChannelArriveInOrder) {
@@ -156,7 +70,7 @@ TEST_F(Net, FramesOfOneChannelArriveInOrder) {
   for (const char* text : {"one", "two", "three"}) {
     EXPECT_EQ(a.send(b, text), SendResult::kQueued);
   }
-  world_.run_for(10ms);
+  world_.run_for(50ms);
   EXPECT_THAT(b.received_frames, ElementsAre("1/log one", "1/log two", "1/log three"));
 }
 
@@ -164,7 +78,9 @@ TEST_F(Net, PingsMeasureTheRoundTrip) {
   Node a{world_, 1};
   Node b{world_, 2};
   introduce(a, b);
-  world_.run_for(2200ms);
+  world_.run_for(100ms);
+  a.round_trips.clear();
+  world_.run_for(2s);
   ASSERT_THAT(a.round_trips, SizeIs(4));
   for (const Duration each : a.round_trips) {
     EXPECT_GT(each, 0ms);
@@ -176,9 +92,9 @@ TEST_F(Net, AnEventHandlerMaySendFrames) {
   Node a{world_, 1};
   Node b{world_, 2};
   introduce(a, b);
-  b.on_test_frame = [&](NodeId) { b.send(a, "answer", Channel::kControl); };
+  b.on_test_frame = [&](NodeId) { b.send_now(a, "answer", Channel::kControl); };
   a.send(b, "question");
-  ASSERT_TRUE(world_.run_until([&] { return !a.received_frames.empty(); }));
+  ASSERT_TRUE(run_until([&] { return !a.received_frames.empty(); }));
   EXPECT_THAT(a.received_frames, ElementsAre("2/control answer"));
 }
 
@@ -186,23 +102,13 @@ TEST_F(Net, FramesSentInATurnLeaveWithoutAnotherTurn) {
   Node a{world_, 1};
   Node b{world_, 2};
   introduce(a, b);
-  world_.run_for(10ms);
+  world_.run_for(50ms);
   const int before = a.turns;
-  a.in_turn = [&] { a.send(b, "now"); };
-  a.wake();
-  world_.run_for(10ms);
+  a.in_turn = [&] { a.send_now(b, "now"); };
+  a.run([](env::Actor& /*actor*/) {});
+  world_.run_for(50ms);
   EXPECT_THAT(b.received_frames, ElementsAre("1/log now"));
   EXPECT_EQ(a.turns, before + 1);
-}
-
-TEST_F(Net, FramesMayArriveByteByByte) {
-  world_.piece = 1;
-  Node a{world_, 1};
-  Node b{world_, 2};
-  introduce(a, b);
-  a.send(b, "whole");
-  world_.run_for(100ms);
-  EXPECT_THAT(b.received_frames, ElementsAre("1/log whole"));
 }
 
 TEST_F(Net, SendingWithoutAConnectionIsRefused) {
@@ -220,33 +126,8 @@ TEST_F(Net, ALargeBodyArrivesAsOneFrame) {
   std::size_t got = 0;
   b.on_test_frame = [&](NodeId) { got = b.received_frames.back().size(); };
   EXPECT_EQ(a.send(b, "head " + std::string(3 << 20, 'x')), SendResult::kQueued);
-  ASSERT_TRUE(world_.run_until([&] { return got > 0; }));
+  ASSERT_TRUE(run_until([&] { return got > 0; }));
   EXPECT_THAT(b.received_frames.back(), HasSubstr("head xxxx"));
-}
-
-// ---- Corruption
-
-// Flips each byte of a short exchange once, beginning with the handshake. This may break a
-// connection, which is then established again. But a frame that arrives is never damaged.
-TEST_F(Net, ACorruptByteAtMostBreaksAConnection) {
-  std::size_t bytes = 1;
-  for (std::size_t flip = 0; flip < bytes; ++flip) {
-    testing::World world;
-    Node a{world, 1};
-    Node b{world, 2};
-    world.flip_at = flip;
-    a.knows(b);
-    ASSERT_TRUE(world.run_until([&] { return a.reaches(b); })) << flip;
-    a.send(b, "payload");
-    world.run_for(50ms);
-    bytes = std::max(bytes, std::min<std::size_t>(world.delivered, 600));
-    EXPECT_LE(b.received_frames.size(), 1U);
-    for (const std::string& letter : b.received_frames) {
-      EXPECT_EQ(letter, "1/log payload") << flip;
-    }
-    EXPECT_TRUE(world.run_until([&] { return a.reaches(b); })) << flip;
-  }
-  EXPECT_GT(bytes, 200U);
 }
 
 // ---- Refused connections
@@ -255,7 +136,7 @@ TEST_F(Net, AnotherClusterIsRefusedAndBothSidesReportTheReason) {
   Node a{world_, 1};
   Node b{world_, 2, {}, kThisBuild, ClusterId{78}};
   a.knows(b);
-  ASSERT_TRUE(world_.run_until([&] { return a.refusals.size() == 3; }));
+  ASSERT_TRUE(run_until([&] { return a.refusals.size() == 3; }));
   EXPECT_THAT(a.refusals[0], HasSubstr("different clusters"));
   EXPECT_THAT(b.notices, Contains(HasSubstr("n1 of cluster 4d and n2 of cluster 4e")));
   EXPECT_FALSE(a.reaches(b));
@@ -264,22 +145,22 @@ TEST_F(Net, AnotherClusterIsRefusedAndBothSidesReportTheReason) {
 TEST_F(Net, ConnectingToTheWrongNodeIsRefused) {
   Node a{world_, 1};
   Node b{world_, 2};
-  a.transport->set_peer(NodeId{3}, b.address);
-  ASSERT_TRUE(world_.run_until([&] { return !a.refusals.empty(); }));
+  a.knows(NodeId{3}, {b.address});
+  ASSERT_TRUE(run_until([&] { return !a.refusals.empty(); }));
   EXPECT_THAT(a.refusals[0], HasSubstr("n1 tried to reach n3, but this is n2"));
 }
 
 TEST_F(Net, APeerIsReplacedIfOthersAreConnectedAtAllItsAddresses) {
   Node a{world_, 1};
   Node b{world_, 2};
-  a.transport->set_peer(NodeId{3}, b.address);
-  ASSERT_TRUE(world_.run_until([&] { return !a.refusals.empty(); }));
+  a.knows(NodeId{3}, {b.address});
+  ASSERT_TRUE(run_until([&] { return !a.refusals.empty(); }));
   EXPECT_FALSE(a.transport->is_replaced(NodeId{3})) << "the address may be wrong";
   introduce(a, b);
   EXPECT_TRUE(a.transport->is_replaced(NodeId{3}));
   EXPECT_FALSE(a.transport->is_replaced(b.id()));
-  a.transport->set_peer(NodeId{3}, {b.address, {b.address.host, 1}});
-  ASSERT_TRUE(world_.run_until([&] { return a.refusals.size() > 5; }));
+  a.knows(NodeId{3}, {b.address, {b.address.host, 1}});
+  ASSERT_TRUE(run_until([&] { return a.refusals.size() > 5; }));
   EXPECT_FALSE(a.transport->is_replaced(NodeId{3})) << "it may be at the other";
 }
 
@@ -288,7 +169,7 @@ TEST_F(Net, AConnectionThatTheOwnerDoesNotAdmitIsRefusedWithItsReason) {
   Node b{world_, 2};
   b.refuses = "a wiped disk: ";
   a.knows(b);
-  ASSERT_TRUE(world_.run_until([&] { return !a.refusals.empty(); }));
+  ASSERT_TRUE(run_until([&] { return !a.refusals.empty(); }));
   EXPECT_THAT(a.refusals[0], HasSubstr("a wiped disk: n1 of cluster 4d"));
 }
 
@@ -297,7 +178,7 @@ TEST_F(Net, TheConnectingNodeAlsoAsksItsOwnerToAdmitThePeer) {
   Node b{world_, 2};
   a.refuses = "not this one: ";
   a.knows(b);
-  ASSERT_TRUE(world_.run_until([&] { return !a.refusals.empty(); }));
+  ASSERT_TRUE(run_until([&] { return !a.refusals.empty(); }));
   EXPECT_THAT(a.refusals[0], HasSubstr("not this one: n2"));
   EXPECT_FALSE(a.reaches(b));
 }
@@ -307,7 +188,7 @@ TEST_F(Net, ARefusedConnectionIsRetriedSlowlyAndReportedOnce) {
   Node b{world_, 2, {}, kThisBuild, ClusterId{78}};
   a.knows(b);
   world_.run_for(30s);
-  EXPECT_LE(a.transport->counters().dials, 3 * 7U);
+  EXPECT_LE(a.dials(), 3 * 7U);
   EXPECT_THAT(a.notices, SizeIs(1));
   EXPECT_THAT(b.notices, SizeIs(1));
 }
@@ -322,16 +203,36 @@ TEST_F(Net, NodesWithoutACommonVersionAreRefused) {
   Node old{world_, 1, {}, Versions{1, 1}};
   Node young{world_, 2, {}, Versions{2, 4}};
   old.knows(young);
-  ASSERT_TRUE(world_.run_until([&] { return !old.refusals.empty(); }));
+  ASSERT_TRUE(run_until([&] { return !old.refusals.empty(); }));
   EXPECT_THAT(old.refusals[0],
               HasSubstr("n1 supports version 1 of the protocol, n2 versions 2 to 4"));
 }
 
 // ---- Clients that are not nodes
 
+std::string frame_of(FrameType type, bool skippable, std::string_view body) {
+  const auto head = frame_head(type, skippable, body);
+  return std::string{head.begin(), head.end()}.append(body);
+}
+
+std::string greeting(std::uint64_t from, std::uint64_t to) {
+  return frame_of(FrameType::kHello, false,
+                  encode(Hello{.cluster = kCluster,
+                               .from = NodeId{from},
+                               .incarnation = Incarnation{1},
+                               .to = NodeId{to},
+                               .versions = kThisBuild,
+                               .channel = Channel::kLog,
+                               .features = 0,
+                               .address = {}}));
+}
+
+// Opens a connection, and sends any bytes.
 class Caller : public FrameStream::Owner {
  public:
-  Caller(testing::World& world, const env::Address& to) { line_.begin(world.connect(to)); }
+  Caller(Host& host, const env::Address& to) : host_(host) {
+    host_.run([&](env::Actor& actor) { line_.begin(actor.connect(to)); });
+  }
   void line_opened() override { opened = true; }
   void line_received(Frame frame) override { types.push_back(static_cast<int>(frame.type)); }
   void line_drained() override {}
@@ -339,37 +240,55 @@ class Caller : public FrameStream::Owner {
   void line_corrupt(const Error& why) override { lost = why.message; }
   void say(std::string_view raw) {
     const Bytes bytes = Bytes::copy_of(raw);
-    line_.send({&bytes, 1});
+    host_.run([&](env::Actor& /*actor*/) { line_.send({&bytes, 1}); });
   }
   void say(FrameType type, bool skippable, std::string_view body) {
-    line_.send_frame(type, skippable, body);
+    say(frame_of(type, skippable, body));
   }
-  void greet(std::uint64_t from, std::uint64_t to) {
-    say(FrameType::kHello, false,
-        encode(Hello{.cluster = kCluster,
-                     .from = NodeId{from},
-                     .incarnation = Incarnation{1},
-                     .to = NodeId{to},
-                     .versions = kThisBuild,
-                     .channel = Channel::kLog,
-                     .features = 0,
-                     .address = {}}));
-  }
+  void greet(std::uint64_t from, std::uint64_t to) { say(greeting(from, to)); }
   bool opened = false;
   std::vector<int> types;
   std::string lost;
 
  private:
+  Host& host_;
   FrameStream line_{*this};
 };
+
+TEST_F(Net, FramesMayArriveByteByByte) {
+  Node a{world_, 1};
+  Caller caller{host_, a.address};
+  ASSERT_TRUE(run_until([&] { return caller.opened; }));
+  for (const char byte : greeting(2, 1) + frame_of(kTestFrame, false, "whole")) {
+    caller.say({&byte, 1});
+    world_.run_for(2ms);
+  }
+  EXPECT_THAT(a.received_frames, ElementsAre("2/log whole"));
+}
+
+TEST_F(Net, NoFrameArrivesAfterACorruptByte) {
+  Node a{world_, 1};
+  const std::string intact = greeting(2, 1) + frame_of(kTestFrame, false, "payload");
+  for (std::size_t flip = 0; flip <= intact.size(); ++flip) {
+    std::string bytes = intact;
+    if (flip < bytes.size()) {
+      bytes[flip] = static_cast<char>(bytes[flip] ^ 0x20);
+    }
+    Caller caller{host_, a.address};
+    ASSERT_TRUE(run_until([&] { return caller.opened; }));
+    caller.say(bytes);
+    world_.run_for(50ms);
+    EXPECT_THAT(a.received_frames, SizeIs(bytes == intact ? 1 : 0)) << flip;
+  }
+}
 
 TEST_F(Net, InvalidDataClosesTheConnectionAndIsReportedOnce) {
   Node a{world_, 1};
   for (int i = 0; i < 20; ++i) {
-    Caller caller{world_, a.address};
-    world_.run_until([&] { return caller.opened; });
+    Caller caller{host_, a.address};
+    run_until([&] { return caller.opened; });
     caller.say("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
-    world_.run_for(10ms);
+    world_.run_for(50ms);
     EXPECT_THAT(caller.lost, HasSubstr("closed"));
   }
   EXPECT_EQ(a.transport->counters().malformed, 20U);
@@ -379,10 +298,10 @@ TEST_F(Net, InvalidDataClosesTheConnectionAndIsReportedOnce) {
 
 TEST_F(Net, ASecondNodeWithTheSameIdIsRefused) {
   Node a{world_, 1};
-  Caller twin{world_, a.address};
-  world_.run_until([&] { return twin.opened; });
+  Caller twin{host_, a.address};
+  run_until([&] { return twin.opened; });
   twin.greet(1, 2);
-  world_.run_for(10ms);
+  world_.run_for(50ms);
   EXPECT_THAT(twin.types, ElementsAre(static_cast<int>(FrameType::kRefusal)));
   ASSERT_THAT(a.notices, SizeIs(1));
   EXPECT_THAT(a.notices[0], HasSubstr("have the same node id"));
@@ -390,10 +309,10 @@ TEST_F(Net, ASecondNodeWithTheSameIdIsRefused) {
 
 TEST_F(Net, ADiscoveryRequestIsAnsweredWithoutAHandshake) {
   Node a{world_, 1};
-  Caller stranger{world_, a.address};
-  world_.run_until([&] { return stranger.opened; });
+  Caller stranger{host_, a.address};
+  run_until([&] { return stranger.opened; });
   stranger.say(FrameType::kEnquiry, false, "who are you?");
-  world_.run_for(10ms);
+  world_.run_for(50ms);
   EXPECT_THAT(stranger.types, ElementsAre(static_cast<int>(FrameType::kReport)));
   EXPECT_THAT(a.questions, ElementsAre("who are you?"));
   // The transport closes the connection after a timeout. The client never becomes a peer.
@@ -405,12 +324,12 @@ TEST_F(Net, ADiscoveryRequestIsAnsweredWithoutAHandshake) {
 TEST_F(Net, TheAddressesOfAPeerAreTriedInTurn) {
   Node a{world_, 1};
   Node b{world_, 2};
-  a.transport->set_peer(b.id(), std::vector<env::Address>{{"host", 9}, {"host", 8}, b.address});
+  a.knows(b.id(), {{"caller", 9}, {"caller", 8}, b.address});
   b.knows(a);
-  ASSERT_TRUE(world_.run_until([&] { return both_reach(a, b); }));
+  ASSERT_TRUE(run_until([&] { return both_reach(a, b); }));
   EXPECT_THAT(a.transport->addresses_of(b.id()), SizeIs(3));
   EXPECT_EQ(a.send(b, "found"), SendResult::kQueued);
-  world_.run_for(10ms);
+  world_.run_for(50ms);
   EXPECT_THAT(b.received_frames, ElementsAre("1/log found"));
 }
 
@@ -419,8 +338,8 @@ TEST_F(Net, TheAddressesOfAPeerAreTriedInTurn) {
 TEST_F(Net, AnotherNodeAtAFormerAddressIsNotReported) {
   Node a{world_, 1};
   Node b{world_, 2};
-  a.transport->set_peer(NodeId{3}, std::vector<env::Address>{{"host", 9}, b.address});
-  ASSERT_TRUE(world_.run_until([&] { return a.refusals.size() > 5; }));
+  a.knows(NodeId{3}, {{"caller", 9}, b.address});
+  ASSERT_TRUE(run_until([&] { return a.refusals.size() > 5; }));
   EXPECT_THAT(a.notices, Not(Contains(HasSubstr("tried to reach"))));
   EXPECT_THAT(b.notices, IsEmpty());
 }
@@ -429,11 +348,11 @@ TEST_F(Net, AConnectionStaysOpenIfItsAddressRemainsInTheList) {
   Node a{world_, 1};
   Node b{world_, 2};
   introduce(a, b);
-  const auto dials = a.transport->counters().dials;
-  a.transport->set_peer(b.id(), std::vector<env::Address>{{"host", 9}, b.address});
+  const auto dials = a.dials();
+  a.knows(b.id(), {{"caller", 9}, b.address});
   EXPECT_TRUE(a.reaches(b));
   world_.run_for(1s);
-  EXPECT_EQ(a.transport->counters().dials, dials);
+  EXPECT_EQ(a.dials(), dials);
 }
 
 // The new address may be mistyped. Then the members need the old connection to correct it.
@@ -441,41 +360,41 @@ TEST_F(Net, AConnectionStaysOpenIfTheAddressChanges) {
   Node a{world_, 1};
   Node b{world_, 2};
   introduce(a, b);
-  a.transport->set_peer(b.id(), env::Address{"host", 9});
+  a.knows(b.id(), {{"caller", 9}});
   world_.run_for(10s);
   EXPECT_TRUE(a.reaches(b));
-  a.transport->set_peer(b.id(), b.address);
+  a.knows(b.id(), {b.address});
   EXPECT_TRUE(a.reaches(b));
 }
 
 TEST_F(Net, ANodeMayListenAtSeveralAddresses) {
   Node a{world_, 1};
   Node b{world_, 2};
-  const env::Address another{"host", 77};
-  ASSERT_TRUE(b.transport->listen(another).has_value());
-  a.transport->set_peer(b.id(), another);
+  const env::Address another{"n2", 77};
+  b.run([&](env::Actor& /*actor*/) { ASSERT_TRUE(b.transport->listen(another).has_value()); });
+  a.knows(b.id(), {another});
   b.knows(a);
-  EXPECT_TRUE(world_.run_until([&] { return both_reach(a, b); }));
+  EXPECT_TRUE(run_until([&] { return both_reach(a, b); }));
 }
 
 TEST_F(Net, UnknownFramesAreIgnoredOnlyIfTheyAreSkippable) {
   Node a{world_, 1};
-  Caller caller{world_, a.address};
-  world_.run_until([&] { return caller.opened; });
+  Caller caller{host_, a.address};
+  run_until([&] { return caller.opened; });
   caller.greet(2, 1);
   caller.say(FrameType{9}, true, "from the future");
   caller.say(kTestFrame, false, "hello");
-  world_.run_for(10ms);
+  world_.run_for(50ms);
   EXPECT_THAT(a.received_frames, ElementsAre("2/log hello"));
   EXPECT_EQ(a.transport->counters().frames_skipped, 1U);
   caller.say(FrameType{9}, false, "that matters");
-  world_.run_for(10ms);
+  world_.run_for(50ms);
   EXPECT_THAT(caller.lost, HasSubstr("closed"));
 }
 
 TEST_F(Net, AConnectionWithoutAHandshakeIsClosedAfterATimeout) {
   Node a{world_, 1};
-  Caller caller{world_, a.address};
+  Caller caller{host_, a.address};
   world_.run_for(1s);
   EXPECT_EQ(caller.lost, "");
   world_.run_for(2s);
@@ -484,10 +403,10 @@ TEST_F(Net, AConnectionWithoutAHandshakeIsClosedAfterATimeout) {
 
 TEST_F(Net, FramesBeforeTheHandshakeAreRejected) {
   Node a{world_, 1};
-  Caller caller{world_, a.address};
-  world_.run_until([&] { return caller.opened; });
+  Caller caller{host_, a.address};
+  run_until([&] { return caller.opened; });
   caller.say(kTestFrame, true, "let me in");
-  world_.run_for(10ms);
+  world_.run_for(50ms);
   EXPECT_THAT(a.received_frames, IsEmpty());
   EXPECT_THAT(caller.lost, HasSubstr("closed"));
 }
@@ -498,9 +417,9 @@ TEST_F(Net, ConnectionsBeyondTheLimitsAreClosedAndPeersStillConnect) {
   Node a{world_, 1, options};
   std::deque<Caller> callers;
   for (int i = 0; i < 50; ++i) {
-    callers.emplace_back(world_, a.address);
+    callers.emplace_back(host_, a.address);
   }
-  world_.run_for(10ms);
+  world_.run_for(50ms);
   EXPECT_EQ(a.transport->counters().over_cap, 45U);
   EXPECT_THAT(a.notices, SizeIs(1));
   Node b{world_, 2};
@@ -511,26 +430,26 @@ TEST_F(Net, AStrangerCannotPushOutTheConnectionOfAPeer) {
   TransportOptions options;
   options.max_ungreeted = 5;
   Node a{world_, 1, options};
-  Caller peer{world_, a.address};
-  world_.calling_host = "stranger";
+  Caller peer{host_, a.address};
+  Host stranger{world_, "stranger"};
   std::deque<Caller> strangers;
   for (int i = 0; i < 50; ++i) {
-    strangers.emplace_back(world_, a.address);
+    strangers.emplace_back(stranger, a.address);
   }
-  world_.run_for(10ms);
+  world_.run_for(50ms);
   EXPECT_EQ(peer.lost, "");
   EXPECT_THAT(strangers.front().lost, HasSubstr("closed"));
 }
 
 TEST_F(Net, ANewConnectionReplacesThePreviousOne) {
   Node a{world_, 1};
-  Caller first{world_, a.address};
-  Caller second{world_, a.address};
-  world_.run_until([&] { return first.opened && second.opened; });
+  Caller first{host_, a.address};
+  Caller second{host_, a.address};
+  run_until([&] { return first.opened && second.opened; });
   first.greet(2, 1);
-  world_.run_for(10ms);
+  world_.run_for(50ms);
   second.greet(2, 1);
-  world_.run_for(10ms);
+  world_.run_for(50ms);
   EXPECT_THAT(first.lost, HasSubstr("closed"));
   EXPECT_EQ(second.lost, "");
 }
@@ -539,13 +458,13 @@ TEST_F(Net, ANewConnectionReplacesThePreviousOne) {
 
 TEST_F(Net, ConnectionAttemptsAreRepeatedWithBackoff) {
   Node a{world_, 1};
-  a.transport->set_peer(NodeId{2}, {"host", 1002});
+  a.knows(NodeId{2}, {{"caller", 1002}});
   world_.run_for(1s);
-  const std::uint64_t first = a.transport->counters().dials;
+  const std::uint64_t first = a.dials();
   EXPECT_GE(first, 3 * 5U);
   EXPECT_LE(first, 3 * 12U);
   world_.run_for(60s);
-  const std::uint64_t rest = a.transport->counters().dials - first;
+  const std::uint64_t rest = a.dials() - first;
   EXPECT_GE(rest, 3 * 55U);
   EXPECT_LE(rest, 3 * 125U);
   EXPECT_THAT(a.notices, SizeIs(2)) << "once a minute";
@@ -558,11 +477,11 @@ TEST_F(Net, ARestartedPeerIsConnectedAgainAtOnce) {
   a.events.clear();
   b = nullptr;
   world_.run_for(5s);
-  EXPECT_THAT(a.events, Contains("down 2/control: host:1002 closed the connection"));
+  EXPECT_THAT(a.events, Contains("down 2/control: n2:1002 closed the connection"));
   b = std::make_unique<Node>(world_, 2);
   b->knows(a);
   const Instant back = world_.now();
-  ASSERT_TRUE(world_.run_until([&] { return a.reaches(*b); }));
+  ASSERT_TRUE(run_until([&] { return a.reaches(*b); }));
   // `b` connected to `a`. Then `a` connected to `b` without waiting for the retry delay.
   EXPECT_LT(world_.now() - back, 10ms);
 }
@@ -570,32 +489,27 @@ TEST_F(Net, ARestartedPeerIsConnectedAgainAtOnce) {
 TEST_F(Net, AnAttemptFromBeforeTheLinkWorkedIsRepeatedWhenThePeerConnects) {
   Node a{world_, 1};
   Node b{world_, 2};
-  world_.drops_data = true;
+  world_.network().isolate(a.machine());
   a.knows(b);
   world_.run_for(5s);
-  world_.drops_data = false;
+  world_.network().heal();
   b.knows(a);
   const Instant works_since = world_.now();
-  ASSERT_TRUE(world_.run_until([&] { return a.reaches(b); }));
+  ASSERT_TRUE(run_until([&] { return a.reaches(b); }));
   EXPECT_LT(world_.now() - works_since, 10ms);
 }
 
 TEST_F(Net, ASlowDialDoesNotDelayTheConnectionToARestartedPeer) {
   Node a{world_, 1};
   auto b = std::make_unique<Node>(world_, 2);
-  const Duration usual_latency = std::exchange(world_.latency, 900ms);
+  link(a, *b).latency = {900ms, 900ms};
   a.knows(*b);
-  ASSERT_TRUE(world_.run_until([&] { return world_.connects == kChannels; }));
-  world_.latency = usual_latency;
-  world_.run_for(900ms);  // the dial succeeds
-  world_.drops_data = true;
-  b = nullptr;  // the peer loses power before it has answered the handshake
-  world_.run_for(10ms);
-  world_.drops_data = false;
+  world_.run_for(950ms);  // the dial succeeds
+  b->machine().crash();   // the peer loses power before it has answered the handshake
   b = std::make_unique<Node>(world_, 2);
   b->knows(a);
   const Instant back = world_.now();
-  ASSERT_TRUE(world_.run_until([&] { return a.reaches(*b); }));
+  ASSERT_TRUE(run_until([&] { return a.reaches(*b); }));
   EXPECT_LT(world_.now() - back, TransportOptions{}.greeting_timeout + 100ms);
 }
 
@@ -603,25 +517,27 @@ TEST_F(Net, UnansweredPingsCloseAHalfOpenConnection) {
   Node a{world_, 1};
   Node b{world_, 2};
   introduce(a, b);
-  world_.drops_data = true;
+  world_.network().isolate(a.machine());
   world_.run_for(1s);
   EXPECT_TRUE(a.reaches(b));
   world_.run_for(2s);
   EXPECT_FALSE(a.reaches(b));
-  EXPECT_THAT(a.events, Contains(HasSubstr("down 2/log: n2 at host:1002 did not answer 3")));
+  EXPECT_THAT(a.events, Contains(HasSubstr("down 2/log: n2 at n2:1002 did not answer 3")));
   EXPECT_GE(b.transport->counters().silent, 3U);
-  world_.drops_data = false;
-  EXPECT_TRUE(world_.run_until([&] { return both_reach(a, b); }));
+  world_.network().heal();
+  EXPECT_TRUE(run_until([&] { return both_reach(a, b); }));
 }
 
 TEST_F(Net, ASuspensionDuringTheDialDoesNotDelayTheDetectionOfAHalfOpenConnection) {
   Node a{world_, 1};
   Node b{world_, 2};
   a.knows(b);
-  ASSERT_TRUE(world_.run_until([&] { return world_.connects == kChannels; }));
-  world_.suspend(100s);
-  ASSERT_TRUE(world_.run_until([&] { return a.reaches(b); }));
-  world_.drops_data = true;
+  ASSERT_EQ(a.dials(), kChannels);
+  a.machine().pause();
+  world_.run_for(100s);
+  a.machine().resume();
+  ASSERT_TRUE(run_until([&] { return a.reaches(b); }));
+  world_.network().isolate(a.machine());
   world_.run_for(3s);
   EXPECT_FALSE(a.reaches(b));
 }
@@ -630,11 +546,11 @@ TEST_F(Net, AnIdleConnectionStaysOpen) {
   Node a{world_, 1};
   Node b{world_, 2};
   introduce(a, b);
-  const std::size_t before = world_.delivered;
+  const int turns = a.turns;
   world_.run_for(600s);
   EXPECT_TRUE(both_reach(a, b));
-  EXPECT_EQ(world_.connects, 6U);
-  EXPECT_LE(world_.delivered - before, 600 * 2 * 6 * 2 * kFrameHead);
+  EXPECT_EQ(a.dials() + b.dials(), 6U);
+  EXPECT_LE(a.turns - turns, 600 * 2 * 6 * 2) << "each connection has two pings a second";
 }
 
 TEST_F(Net, ARemovedPeerIsDisconnectedAndNotConnectedAgain) {
@@ -642,14 +558,16 @@ TEST_F(Net, ARemovedPeerIsDisconnectedAndNotConnectedAgain) {
   Node b{world_, 2};
   introduce(a, b);
   a.events.clear();
-  b.send(a, "too late");
-  a.transport->remove_peer(b.id());
-  b.transport->remove_peer(a.id());
+  a.run([&](env::Actor& /*actor*/) { a.transport->remove_peer(b.id()); });
+  b.run([&](env::Actor& /*actor*/) {
+    b.send_now(a, "too late");
+    b.transport->remove_peer(a.id());
+  });
   world_.run_for(10s);
   EXPECT_THAT(a.events, IsEmpty());
   EXPECT_THAT(a.received_frames, IsEmpty());
   EXPECT_EQ(a.send(b, "x"), SendResult::kNotConnected);
-  EXPECT_EQ(world_.connects, 6U);
+  EXPECT_EQ(a.dials() + b.dials(), 6U);
 }
 
 TEST_F(Net, AnEventHandlerMayRemoveThePeer) {
@@ -659,17 +577,17 @@ TEST_F(Net, AnEventHandlerMayRemoveThePeer) {
   b.on_test_frame = [&](NodeId peer) { b.transport->remove_peer(peer); };
   a.send(b, "one");
   a.send(b, "two");
-  world_.run_for(10ms);
+  world_.run_for(50ms);
   EXPECT_THAT(b.received_frames, ElementsAre("1/log one"));
 }
 
 TEST_F(Net, ANewAddressReplacesTheOldOne) {
   Node a{world_, 1};
-  a.transport->set_peer(NodeId{2}, {"host", 999});
+  a.knows(NodeId{2}, {{"caller", 999}});
   world_.run_for(1s);
   Node b{world_, 2};
   a.knows(b);
-  EXPECT_TRUE(world_.run_until([&] { return a.reaches(b); }));
+  EXPECT_TRUE(run_until([&] { return a.reaches(b); }));
 }
 
 // ---- Limits
@@ -681,7 +599,7 @@ TEST_F(Net, AFullLogChannelRefusesFramesUntilThereIsRoomAgain) {
   Node a{world_, 1, options};
   Node b{world_, 2};
   introduce(a, b);
-  world_.bytes_per_second = 1'000'000;
+  link(a, b).bytes_per_us = 1;
   const std::string text(1000, 'x');
   int sent = 0;
   while (a.send(b, text) == SendResult::kQueued) {
@@ -689,7 +607,8 @@ TEST_F(Net, AFullLogChannelRefusesFramesUntilThereIsRoomAgain) {
     ASSERT_LT(sent, 1000);
   }
   EXPECT_LE(a.transport->queued(b.id(), Channel::kLog), 110'000U);
-  ASSERT_TRUE(world_.run_until([&] { return a.send(b, text) == SendResult::kQueued; }));
+  world_.run_for(1s);
+  ASSERT_EQ(a.send(b, text), SendResult::kQueued);
   world_.run_for(1s);
   EXPECT_EQ(b.received_frames.size(), static_cast<std::size_t>(sent) + 1);
 }
@@ -701,22 +620,25 @@ TEST_F(Net, AFullControlChannelDropsTheOldestFrames) {
   Node a{world_, 1, options};
   Node b{world_, 2};
   introduce(a, b);
-  for (int i = 0; i < 100; ++i) {
-    EXPECT_EQ(a.send(b, std::to_string(i) + std::string(1000, ' '), Channel::kControl),
-              SendResult::kQueued);
-  }
+  a.run([&](env::Actor& /*actor*/) {
+    for (int i = 0; i < 100; ++i) {
+      EXPECT_EQ(a.send_now(b, std::to_string(i) + std::string(1000, ' '), Channel::kControl),
+                SendResult::kQueued);
+    }
+  });
   world_.run_for(1s);
   EXPECT_EQ(a.transport->counters().frames_dropped, 91U);
   ASSERT_EQ(b.received_frames.size(), 9U);
   EXPECT_THAT(b.received_frames.back(), HasSubstr("1/control 99"));
 }
 
-// The stream transmits 1 MB/s, so 20 MB take 20 seconds.
-TEST_F(Net, ALargeTransferDelaysNoHeartbeatAndKeepsTheConnectionOpen) {
+// The link transmits 1 MB/s, so 20 MB take 20 seconds. A heartbeat waits only for the bytes that
+// are already on the link.
+TEST_F(Net, AHeartbeatOvertakesALargeTransferAndKeepsTheConnectionOpen) {
   Node a{world_, 1};
   Node b{world_, 2};
   introduce(a, b);
-  world_.bytes_per_second = 1'000'000;
+  link(a, b).bytes_per_us = 1;
   const std::string chunk(1 << 20, 'x');
   int chunks = 0;
   const auto fill = [&] {
@@ -730,15 +652,15 @@ TEST_F(Net, ALargeTransferDelaysNoHeartbeatAndKeepsTheConnectionOpen) {
     const std::size_t before = b.received_frames.size();
     const Instant start = world_.now();
     a.send(b, "heartbeat", Channel::kControl);
-    ASSERT_TRUE(world_.run_until(
+    ASSERT_TRUE(run_until(
         [&] { return std::ranges::count(b.received_frames, "1/control heartbeat") == i + 1; }));
     slowest = std::max(slowest, world_.now() - start);
     world_.run_for(200ms);
     ASSERT_GE(b.received_frames.size(), before);
   }
-  EXPECT_LT(slowest, 1ms);
-  ASSERT_TRUE(world_.run_until([&] { return b.received_frames.size() == 120; }));
-  EXPECT_EQ(world_.connects, 6U);
+  EXPECT_LT(slowest, Duration{simenv::Network::kWindow} + 50ms);
+  ASSERT_TRUE(run_until([&] { return b.received_frames.size() == 120; }));
+  EXPECT_EQ(a.dials() + b.dials(), 6U);
 }
 
 // 4 MB take 40 seconds. The pings wait behind the frame, and neither node sees a complete frame

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "transport/simulated_network_test.h"
+#include "env/sim/test_program.h"
 
 namespace quorate {
 namespace {
@@ -26,26 +26,26 @@ struct NobodyCares final : PeerTransportEvents {
 
 // A node that connects to itself wrongly warns the operator that two nodes have the same id.
 TEST(TcpPeerTransport, ANodeDoesNotConnectToItselfAtTheFormerAddressOfAPeer) {
-  net::testing::World world;
-  net::testing::WorldEnv env{world};
+  simenv::World world{1};
+  const simenv::Box here{world, "here"};
   KnownPeers known_peers;
   NobodyCares events;
   std::vector<std::string> notes;
   std::unique_ptr<PeerTransport> transport;
-  std::unique_ptr<env::Actor> actor;
-  actor = env.start_actor("loop", [&] {
-    transport->begin_turn();
-    actor->alarm(transport->turn());
+  here->first.post([&](env::Actor& actor) {
+    TcpPeerTransport::TcpTransportSettings settings;
+    settings.identity.node = NodeId{2};
+    settings.listen = settings.advertised = {"here", 7000};
+    settings.note = [&](const RuntimeEvent& event) { notes.push_back(event.text()); };
+    transport =
+        TcpPeerTransport::open(here->env, actor, std::move(settings), known_peers, events).value();
+    transport->set_addresses(NodeId{3}, {{"there", 7001}, {"here", 7000}});
+    transport->set_addresses(NodeId{4}, {{"here", 7000}});
   });
-  TcpPeerTransport::TcpTransportSettings settings;
-  settings.identity.node = NodeId{2};
-  settings.listen = settings.advertised = {"here", 7000};
-  settings.note = [&](const RuntimeEvent& event) { notes.push_back(event.text()); };
-  auto opened = TcpPeerTransport::open(env, *actor, std::move(settings), known_peers, events);
-  ASSERT_TRUE(opened.has_value());
-  transport = std::move(opened.value());
-  transport->set_addresses(NodeId{3}, {{"there", 7001}, {"here", 7000}});
-  transport->set_addresses(NodeId{4}, {{"here", 7000}});
+  here->first.always = [&](env::Actor& actor) {
+    transport->begin_turn();
+    actor.alarm(transport->turn());
+  };
   world.run_for(10s);
   EXPECT_THAT(notes, ElementsAre(HasSubstr("unless this node has replaced n4"),
                                  HasSubstr("cannot connect to there:7001")));
