@@ -1,5 +1,5 @@
 // The benchmarks of the runtime. Each function puts load on nodes, and reports its measurements.
-// Most of them start three members in separate processes (member.h).
+// They start three members in separate processes (member.h).
 #pragma once
 
 #include <atomic>
@@ -57,14 +57,6 @@ struct Finding {
 };
 using Find = std::function<void(const Finding&)>;
 
-// ---- recover: the restart of a member with a long log, and the catch-up of an empty member
-
-struct RecoverWork {
-  std::uint64_t entries = 1'000'000;
-  std::uint32_t payload = 256;
-};
-Result<void> bench_recover(const Setting& setting, const RecoverWork& work, const Find& find);
-
 // ---- node --groups: many groups that are idle, then busy, lose a member, and get it back
 
 struct GroupsWork {
@@ -76,13 +68,5 @@ struct GroupsWork {
   Duration idle = std::chrono::seconds{60};  // length of the measurement without load
 };
 Result<void> bench_groups(const Setting& setting, const GroupsWork& work, const Find& find);
-
-// ---- snapshots: how long commands wait while a node saves a large state in memory
-
-struct SnapshotsWork {
-  std::uint32_t megabytes = 1000;
-  Duration length = std::chrono::seconds{30};  // of each measurement
-};
-Result<void> bench_snapshots(const Setting& setting, const SnapshotsWork& work, const Find& find);
 
 }  // namespace quorate::bench

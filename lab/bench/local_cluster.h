@@ -38,8 +38,7 @@ Result<std::vector<std::uint16_t>> choose_ports(std::size_t count);
 bool is_in_memory(const std::string& directory);
 
 struct LocalClusterSetup {
-  std::string parent;                         // the temporary directory is created here
-  std::uint64_t snapshot_bytes = 64U << 20U;  // MemberSetup::snapshot_bytes
+  std::string parent;  // the temporary directory is created here
   Duration quiesce_after{0};
   std::uint32_t segment_bytes = wal::WalOptions{}.segment_bytes;
   const std::atomic<bool>* interrupted = nullptr;
@@ -65,10 +64,6 @@ class LocalCluster {
   // Proposes until a member commits a command in group 1, and returns this member.
   Result<std::size_t> leader();
 
-  // Returns the applied index of a member in group 1.
-  Result<std::uint64_t> applied_index(std::size_t which) {
-    return request_number(which, "applied 1");
-  }
   // Returns the sum of the applied indexes of a member in all groups.
   Result<std::uint64_t> applied_entries(std::size_t which) {
     return request_number(which, "applied 0");

@@ -160,7 +160,7 @@ Result<std::unique_ptr<MemberProcess>> MemberProcess::open(const MemberSetup& se
   options.listen = self->address;
   options.core.quiesce_after = setup.quiesce_after;
   options.log.segment_bytes = setup.segment_bytes;
-  options.snapshots.after_bytes = setup.snapshot_bytes;
+  options.snapshots.after_bytes = 64U << 20U;
   for (const Location& member : setup.members.all()) {
     options.contacts[member.id] = member.address;
   }

@@ -90,9 +90,8 @@ struct MemberSetup {
   NodeId id;
   ClusterId cluster;
   std::string directory;
-  Members members;                            // the members of all groups
-  std::uint64_t snapshot_bytes = 64U << 20U;  // SnapshotPolicy::after_bytes
-  Duration quiesce_after{0};                  // Options::quiesce_after
+  Members members;            // the members of all groups
+  Duration quiesce_after{0};  // Options::quiesce_after
   std::uint32_t segment_bytes = wal::WalOptions{}.segment_bytes;
 };
 // Converts between members and text such as `1=127.0.0.1:4001,2=127.0.0.1:4002`.

@@ -229,68 +229,6 @@ void add_node(CLI::App& bench, int& exit_code) {
   });
 }
 
-// ---- recover
-
-struct RecoverArguments {
-  Common common;
-  bench::RecoverWork work;
-};
-
-void add_recover(CLI::App& bench, int& exit_code) {
-  const auto arguments = std::make_shared<RecoverArguments>();
-  CLI::App* command = add_benchmark(
-      bench, "recover",
-      "Measure a restart with a long log, and the catch-up of an empty member from the log and "
-      "from a snapshot",
-      arguments->common);
-  command->footer(
-      "\n`ready_s` is the time until the process has read its directory, `seconds` the time until\n"
-      "it has applied all entries.\n");
-  command->add_option("--entries", arguments->work.entries, "Number of entries in the log")
-      ->check(CLI::Range(1000, 1'000'000'000))
-      ->capture_default_str();
-  command->add_option("--payload", arguments->work.payload, "Size of a command in bytes")
-      ->check(CLI::Range(4, 1 << 20))
-      ->capture_default_str();
-  command->callback([arguments, &exit_code] {
-    exit_code =
-        run("recover", arguments->common, [&](const bench::Setting& setting, Progress& progress) {
-          return bench::bench_recover(setting, arguments->work,
-                                      printer(arguments->common, progress));
-        });
-  });
-}
-
-// ---- snapshots
-
-struct SnapshotsArguments {
-  Common common;
-  bench::SnapshotsWork work;
-  double seconds = 30;
-};
-
-void add_snapshots(CLI::App& bench, int& exit_code) {
-  const auto arguments = std::make_shared<SnapshotsArguments>();
-  CLI::App* command =
-      add_benchmark(bench, "snapshots",
-                    "Measure how long commands wait while one node saves a large state in memory",
-                    arguments->common);
-  command->add_option("--megabytes", arguments->work.megabytes, "Size of the state")
-      ->check(CLI::Range(1, 100'000))
-      ->capture_default_str();
-  command->add_option("--seconds", arguments->seconds, "Length of each measurement")
-      ->check(CLI::Range(0.1, 3600.0))
-      ->capture_default_str();
-  command->callback([arguments, &exit_code] {
-    arguments->work.length = Duration{static_cast<std::int64_t>(arguments->seconds * 1e6)};
-    exit_code =
-        run("snapshots", arguments->common, [&](const bench::Setting& setting, Progress& progress) {
-          return bench::bench_snapshots(setting, arguments->work,
-                                        printer(arguments->common, progress));
-        });
-  });
-}
-
 // ---- fleet
 
 struct FleetArguments {
@@ -323,7 +261,7 @@ void add_fleet(CLI::App& bench, int& exit_code) {
       arguments->common);
   command->footer("\nSteps:\n" + bench::describe_fleet_steps() + "\nThe default is " +
                   options.steps +
-                  ".\nThe run fails if a write or an event is lost. docs/server/large-clusters.md "
+                  ".\nThe run fails if a write or an event is lost. docs/internals/benchmarks.md "
                   "explains the results.\n");
   command
       ->add_option(
@@ -379,7 +317,6 @@ struct MemberArguments {
   std::uint64_t id = 0;
   std::string directory;
   std::string members;
-  std::uint64_t snapshot_bytes = 0;
   std::int64_t quiesce_us = 0;
   std::uint32_t segment_bytes = wal::WalOptions{}.segment_bytes;
 };
@@ -397,7 +334,6 @@ int run_member(const MemberArguments& arguments) {
                                             .cluster = kCluster,
                                             .directory = arguments.directory,
                                             .members = members.value(),
-                                            .snapshot_bytes = arguments.snapshot_bytes,
                                             .quiesce_after = Duration{arguments.quiesce_us},
                                             .segment_bytes = arguments.segment_bytes});
   if (!member) {
@@ -415,8 +351,6 @@ void add_bench_command(CLI::App& app, int& exit_code) {
       "bench", "Measure the runtime on this machine, or compare the server with etcd");
   command->require_subcommand(1);
   add_node(*command, exit_code);
-  add_recover(*command, exit_code);
-  add_snapshots(*command, exit_code);
   add_fleet(*command, exit_code);
 }
 
@@ -427,7 +361,6 @@ void add_bench_member_command(CLI::App& app, int& exit_code) {
   command->add_option("--id", arguments->id)->required();
   command->add_option("--dir", arguments->directory)->required();
   command->add_option("--members", arguments->members)->required();
-  command->add_option("--snapshot-bytes", arguments->snapshot_bytes);
   command->add_option("--quiesce-us", arguments->quiesce_us);
   command->add_option("--segment-bytes", arguments->segment_bytes);
   command->callback([arguments, &exit_code] { exit_code = run_member(*arguments); });
