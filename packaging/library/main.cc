@@ -6,7 +6,7 @@ int main(int argc, char** argv) {
   namespace cli = quorate::cli;
   const cli::Program program{
       .name = "quorate",
-      .about = "Quorate: consensus for C++. This build has no server; -DQUORATE_TOOLS=ON adds it.",
+      .about = "Tools for Quorate's library. This build has no server; -DQUORATE_TOOLS=ON adds it.",
       .examples =
           "  quorate cert create n1 --host 10.0.0.1       create the certificate of a node\n"
           "  quorate members list --nodes 10.0.0.1:5001   print the members of a group\n",

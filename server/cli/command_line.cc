@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "quorate/version.h"
 
 namespace quorate::cli {
 namespace {
@@ -78,8 +79,17 @@ std::string unknown_flag_error(const CLI::App& command) {
 }  // namespace
 
 int run_command_line(const Program& program, int argc, char** argv) {
+  std::string help_flag = "--help";
+  if (argc > 1 && std::string_view{argv[1]} == "help") {  // `help serve` means `serve --help`
+    std::vector<char*> words{argv, argv + argc};
+    words.erase(words.begin() + 1);
+    words.push_back(help_flag.data());
+    return run_command_line(program, argc, words.data());
+  }
   CLI::App app{program.about};
   app.name(program.name);
+  app.set_version_flag("--version", fmt::format("{} {}", program.name, describe(kHeaderVersion)),
+                       "Print the version and exit");
   app.formatter(std::make_shared<HelpFormatter>());  // the subcommands inherit it
   app.require_subcommand(0, 1);
   int exit_code = 0;
@@ -88,7 +98,7 @@ int run_command_line(const Program& program, int argc, char** argv) {
   }
   // The subcommands would inherit this footer if it was set before they were added.
   app.footer(
-      fmt::format("\nExamples:\n{}\n`{} <subcommand> --help` prints the options of a subcommand.\n",
+      fmt::format("\nExamples:\n{}\n`{} help <subcommand>` prints the options of a subcommand.\n",
                   program.examples, program.name));
 
   const CLI::App* command = &app;

@@ -57,8 +57,9 @@ void add_ctl_command(CLI::App& app, int& exit_code) {
 }
 
 void add_backup_command(CLI::App& app, int& exit_code) {
-  pass_to_ctl(app.add_subcommand("backup", "Record every revision, and restore any moment"), {},
-              exit_code, backup::backup_command_set);
+  pass_to_ctl(app.add_subcommand(
+                  "backup", "Back up Quorate or etcd, undo a deletion, or restore a point in time"),
+              {}, exit_code, backup::backup_command_set);
 }
 
 // Prints the versions of the loaded libraries that store the data or handle bytes from the network.
@@ -90,21 +91,22 @@ void add_version_command(CLI::App& app, int& exit_code) {
 const Program& quorate_program() {
   static const Program kProgram{
       .name = "quorate",
-      .about = "Quorate: consensus for C++.",
+      .about =
+          "Quorate is a key-value server for etcd's clients. It also backs up an unchanged etcd.",
       .examples =
           R"(  quorate serve                run a server for etcd's clients on port 2379
   quorate ctl put key value    store a key, as with etcdctl
 )",
       .commands =
           {
-              add_log_command,
               add_serve_command,
               add_ctl_command,
               add_backup_command,
               add_snapshot_command,
               add_migrate_command,
-              add_members_command,
               add_cert_command,
+              add_log_command,
+              add_members_command,
               add_version_command,
           },
   };

@@ -237,9 +237,24 @@ std::string serve_help() {
   std::string text =
       "Usage: quorate serve [--flag value]...\n\nThe flags are etcd's. Each can also be set as an "
       "environment variable, such as\nQUORATE_NAME or ETCD_NAME for --name. A flag without a "
-      "default is off or empty.\n\n";
+      "default is off or empty.\n";
+  // The heading of each group, by its first flag.
+  const std::map<std::string_view, std::string_view> headings{
+      {"config-file", "Member"},
+      {"initial-cluster", "Cluster"},
+      {"quota-backend-bytes", "Storage"},
+      {"auth-token", "Authentication"},
+      {"experimental-initial-corrupt-check", "Corruption checks"},
+      {"enable-grpc-gateway", "JSON gateway and console"},
+      {"cert-file", "TLS"},
+      {"memory-budget", "Limits"},
+      {"log-level", "Logs and metrics"},
+      {"watch-progress-notify-interval", "Other"}};
   const ServeOptions defaults;
   for (const ServeFlag& flag : all_flags()) {
+    if (const auto heading = headings.find(flag.name); heading != headings.end()) {
+      text += fmt::format("\n{}:\n", heading->second);
+    }
     if (flag.kind == ServeFlag::FlagType::kSupported) {
       const std::string value = flag.value.show != nullptr ? flag.value.show(defaults) : "";
       text += fmt::format("  --{:43} {}{}{}\n", flag.name, flag.help,

@@ -188,8 +188,15 @@ std::unique_ptr<Receiver> HttpRouter::begin_json(Exchange& exchange, std::string
 
 std::unique_ptr<Receiver> HttpRouter::begin_page(Exchange& exchange, std::string_view path) {
   const Headers& request = exchange.request();
+  // Only a browser is led to the console. Other clients get the same answer as from etcd.
+  const bool is_browser = request.get("accept").find("text/html") != std::string_view::npos;
+  const bool has_console = serves_ != Serves::kPages && router_.find_page(kConsole) != nullptr;
+  if (path == "/" && is_browser && has_console) {
+    answer(exchange, short_page(302, "Found\n"), {{"location", "console"}});
+    return nullptr;
+  }
   const rpc::PageHandler* handler = router_.find_page(path);
-  if (handler == nullptr || (path == kConsole && serves_ == Serves::kPages)) {
+  if (handler == nullptr || (path == kConsole && !has_console)) {
     answer(exchange, short_page(404, "404 page not found\n"));
     return nullptr;
   }

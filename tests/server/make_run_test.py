@@ -1,11 +1,14 @@
 """Tests scripts/run, the script behind `make run`: it starts three servers, and leaves no file and no process behind."""
 
 import contextlib
+import json
 import os
 import re
 import signal
 import socket
 import subprocess
+import urllib.error
+import urllib.request
 
 import pytest
 
@@ -52,6 +55,32 @@ def test_the_cluster_serves_until_a_signal_and_leaves_nothing(quorate, folder, p
         assert script.wait(TIMEOUT) == 0
     assert "The cluster has stopped" in output.read_text()
     until(lambda: os.listdir(folder) == ["output"] and not used_ports(port))
+
+
+def test_the_printed_console_survives_the_suggested_failure(quorate, folder, port):
+    output = folder / "output"
+    with serving(quorate, port, output):
+        console, victim = re.search(r"(http://\S+)/console.*kill -9 (\d+)", output.read_text(), re.S).groups()
+
+        def leader():
+            with urllib.request.urlopen(f"{console}/v3/maintenance/status", b"{}", TIMEOUT) as response:
+                return json.load(response).get("leader")
+
+        first = leader()
+        os.kill(int(victim), signal.SIGKILL)
+        until(lambda: leader() not in (first, None))
+        with urllib.request.urlopen(urllib.request.Request(console, headers={"Accept": "text/html"})) as page:
+            assert page.url == f"{console}/console"
+        with pytest.raises(urllib.error.HTTPError, match="404"):
+            urllib.request.urlopen(console)
+
+
+def test_the_program_follows_the_habits_of_other_programs(quorate):
+    assert re.fullmatch(r"quorate \d+\.\d+\.\d+", output_of(quorate, "--version"))
+    assert "Subcommands:\n  serve " in output_of(quorate, "help")
+    for words in ["serve"], ["backup", "undo"], ["ctl", "put"], ["cert", "create"]:
+        assert output_of(quorate, "help", *words) == output_of(quorate, *words, "--help")
+    assert len(re.findall(r"^[A-Z].*:\n  --", output_of(quorate, "help", "serve"), re.M)) == 10
 
 
 def test_the_servers_end_when_the_script_is_killed(quorate, folder, port):
