@@ -5,6 +5,10 @@ file(STRINGS include/quorate/version.h version REGEX "kHeaderVersion\\{")
 string(REGEX REPLACE ".*major = ([0-9]+).*minor = ([0-9]+).*patch = ([0-9]+).*" "\\1.\\2.\\3" version "${version}")
 project(quorate VERSION ${version} LANGUAGES CXX)
 
+if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux")
+  message(FATAL_ERROR "Quorate needs Linux, so open this folder in its dev container (.devcontainer).")
+endif()
+
 # A project that includes Quorate with add_subdirectory builds only the library, unless it enables more.
 option(QUORATE_TESTS "Build the tests, if GoogleTest and RapidCheck are installed" ${PROJECT_IS_TOP_LEVEL})
 option(QUORATE_BENCH "Build the benchmarks, if Google Benchmark is installed" ${PROJECT_IS_TOP_LEVEL})

@@ -3,10 +3,15 @@
 .DEFAULT_GOAL := help
 .PHONY: help setup build run play docs test release clean
 MAKEFLAGS += --no-print-directory
+export MAKE_GOAL = $(MAKECMDGOALS)
+
+# Says how long a command takes that needs these minutes of CPU time.
+duration = jobs=$$(scripts/jobs 2>/dev/null) && \
+  echo "The first time, this takes about $$(($(1) / jobs + 2)) minutes with $$jobs parallel jobs." || true
 
 help:
 	@echo "Quorate: a Raft library for C++, and a server for etcd's clients."
-	@echo "On Debian 12 and 13, these commands install the packages that they need."
+	@echo "On Debian and Ubuntu, these commands install the packages that they need."
 	@echo
 	@echo "  make run     build and start a cluster of three servers on this machine; Ctrl-C stops it"
 	@echo "  make build   build the server (build/quorate), the test tool (build/quorate-lab) and the examples (build/bin/)"
@@ -23,12 +28,16 @@ setup:
 	@scripts/setup
 
 build:
+	@echo "This installs missing packages, and compiles the programs, the library and the examples."
+	@$(call duration,20)
 	@scripts/setup build
 	@./dev build release quorate quorate-lab quorate_libraries examples
 
 # PORT is the client port of the first server. `exec` makes the script a child of make, so that it stops when make is
 # killed.
 run:
+	@echo "This installs missing packages, compiles the server, and starts three members on this machine."
+	@$(call duration,13)
 	@scripts/setup build
 	@./dev build release quorate
 	@exec scripts/run --port $(or $(PORT),2379) build/quorate
@@ -46,6 +55,8 @@ docs:
 
 # The first step of the tests would build these targets too, but without showing the progress.
 test:
+	@echo "This installs missing packages, compiles everything, and runs unit tests, simulations and real servers."
+	@$(call duration,40)
 	@scripts/setup build test
 	@./dev build release quorate quorate-lab all_tests
 	@./dev test -L user

@@ -153,7 +153,7 @@ step(ci waits bench_fleet ${pytest} tests/server/bench_fleet_test.py)
 
 # Tests of the examples, the packages, and the code and commands in README.md and docs/.
 step(ci busy examples ${pytest} tests/packages/examples)
-step(ci waits packages ${pytest} tests/packages/packages_test.py tests/packages/headers_test.py)
+step(ci waits packages ${pytest} tests/packages/packages_test.py tests/packages/headers_test.py tests/packages/setup_test.py)
 step(ci waits docs ${pytest} tests/packages/docs)
 step(ci waits signature ${pytest} tests/release/signature_test.py)
 
@@ -200,7 +200,7 @@ step(night busy check_large ${quorate_lab} check --night --states 4000000 --jobs
 step(night busy repair_model sh -c "scripts/dev/build release repair_model && build/bin/repair_model --night")
 step(night busy web_stories_many env QUORATE_SEEDS=100 ONLY=seeds scripts/dev/web test playground)
 step(night busy web_foreign_others sh -c "scripts/setup night && ONLY=blamed exec scripts/dev/web test foreign others")
-step(night busy raftcheck_current_go scripts/dev/raftcheck 1.25 1.26)
+step(night busy raftcheck_current_go scripts/dev/raftcheck conda testing)
 step(night busy fuzz_long scripts/dev/fuzz 60)
 step(night busy costly_requests_search ${pytest} tests/server/costly_requests_test.py --night -k search -s --seeds=${SEED})
 step(night busy rocks_killed env QUORATE_CRASH_ROUNDS=1000 QUORATE_CRASH_FIRST=${SEED}

@@ -1,0 +1,70 @@
+"""Tests scripts/setup and scripts/jobs on imitations of other computers. No real Ubuntu, Fedora, Arch or macOS runs here."""
+
+import shlex
+import shutil
+
+import pytest
+
+from harness import ROOT, run
+
+UBUNTU = "ID=ubuntu\nID_LIKE=debian"
+
+
+def imitate(folder, command, files, programs=None, env=None):
+    """Runs a command with replaced files, and with only the basic tools and these scripts in its PATH."""
+    (folder / "bin").mkdir(exist_ok=True)
+    for name in "bash", "cat", "env", "grep", "mktemp", "rm", "sed", "dpkg", "uname":
+        if name not in (programs or {}):
+            (folder / "bin" / name).symlink_to(shutil.which(name))
+    for name, script in (programs or {}).items():
+        (folder / "bin" / name).write_text(f"#!/bin/sh\n{script}\n")
+        (folder / "bin" / name).chmod(0o755)
+    steps = ["mount -t tmpfs none /sys/fs/cgroup"]
+    for number, (path, text) in enumerate(files.items()):
+        (folder / str(number)).write_text(text + "\n")
+        steps += [f"{'cp' if path.startswith('/sys') else 'mount --bind'} {folder / str(number)} {path}"]
+    steps += [f"PATH={shlex.quote(str(folder / 'bin'))} exec {command}"]
+    return run("unshare", "--map-root-user", "--mount", "sh", "-ec", "\n".join(steps),
+               cwd=ROOT, env={"QUORATE_JOBS": ""} | (env or {}))
+
+
+def apt(folder, cmake="3.28.3-1build7"):
+    return {"dpkg-query": "exit 1", "apt-cache": f"echo '  Candidate: {cmake}'", "apt-get": f'echo "$@" >>{folder}/apt.log'}
+
+
+@pytest.mark.parametrize("release", ["ID=debian", UBUNTU, 'ID=linuxmint\nID_LIKE="ubuntu debian"'])
+def test_the_relatives_of_debian_get_their_packages(folder, release):
+    done = imitate(folder, "scripts/setup build test", {"/etc/os-release": release}, apt(folder))
+    assert done.returncode == 0, done.stderr
+    assert "librocksdb-dev" in (folder / "apt.log").read_text()
+
+
+def test_a_system_that_is_too_old_installs_nothing(folder):
+    done = imitate(folder, "scripts/setup build", {"/etc/os-release": UBUNTU}, apt(folder, cmake="3.22.1-1ubuntu1"))
+    assert done.returncode == 1 and "docker run" in done.stderr
+    assert "install" not in (folder / "apt.log").read_text()
+
+
+@pytest.mark.parametrize("release, groups, command", [
+    ("ID=fedora", "build", "sudo dnf install"), ("ID=manjaro\nID_LIKE=arch", "build", "sudo pacman"),
+    ("ID=alpine", "build", "make run'"), ("ID=fedora", "build test", "make test'")])
+def test_another_linux_gets_one_command(folder, release, groups, command):
+    done = imitate(folder, f"scripts/setup {groups}", {"/etc/os-release": release}, env={"MAKE_GOAL": ""})
+    assert done.returncode == 1 and command in done.stderr.splitlines()[1] and "scripts/setup" not in done.stderr
+
+
+def test_a_missing_library_leads_to_the_same_command(folder):
+    programs = {"cmake": "exit 1", "c++": "", "python3": "", "nproc": "echo 2"}
+    done = imitate(folder, "bash -c 'scripts/setup build && scripts/dev/build'", {"/etc/os-release": "ID=fedora"}, programs)
+    assert done.returncode == 1 and "sudo dnf install" in done.stderr and "scripts/setup" not in done.stderr
+
+
+def test_another_operating_system_gets_one_sentence(folder):
+    done = imitate(folder, "scripts/setup build", {}, {"uname": "echo Darwin"})
+    assert done.returncode == 1 and "dev container" in done.stderr and done.stderr.count("\n") == 1
+
+
+@pytest.mark.parametrize("gigabytes, limit, jobs", [(64, "max", 16), (7, "max", 3), (64, 4 << 30, 2), (1, "max", 1)])
+def test_the_jobs_fit_the_memory(folder, gigabytes, limit, jobs):
+    files = {"/proc/meminfo": f"MemAvailable:   {gigabytes << 20} kB", "/sys/fs/cgroup/memory.max": str(limit)}
+    assert imitate(folder, "scripts/jobs", files, {"nproc": "echo 16"}).stdout == f"{jobs}\n"
