@@ -180,6 +180,17 @@ def test_metrics_that_are_named_exist():
         assert f'"{name}"' in source
 
 
+def test_messages_in_the_troubleshooting_tables_exist():
+    sources = "".join(path.read_text() for folder in ("src", "server") for path in ROOT.glob(f"{folder}/**/*")
+                      if path.suffix in (".h", ".cc") and not path.stem.endswith("_test"))
+    sources = re.sub(r"(?m)^ *//.*", "", sources)  # a comment may quote a message that is gone
+    sources = re.sub(r'"\s*\n\s*"', "", sources)  # joins the literals that are split over lines
+    tables = re.findall(r"^\| message \|.*\n((?:\|.*\n)+)", (ROOT / "docs/server/troubleshooting.md").read_text(), re.M)
+    messages = [text for row in "".join(tables).splitlines() for text in re.findall(r"`(.+?)`", row.split("|")[1])]
+    assert messages
+    assert [text for text in messages if text not in sources] == []
+
+
 def test_every_block_is_run():
     run_here = {"cpp": pages(), "sh": pages(), "c": ["docs/library/c-abi.md"],
                 "cmake": ["docs/library/tutorial.md", "docs/library/c-abi.md"],
