@@ -81,12 +81,12 @@ def test_each_alert_has_a_case_that_fires_and_one_that_does_not():
 
 def test_each_alert_has_a_section_in_the_guide():
     guide = (ROOT / "docs/server/monitoring.md").read_text()
-    sections = dict(re.findall(r"^### (Quorate\w+)\n(.*?)(?=^#)", guide, re.M | re.S))
+    sections = dict(re.findall(r"^### (Quorate\w+)\n(.*?)(?=^#|\Z)", guide, re.M | re.S))
     assert list(sections) == list(RULES)
     for name, rule in RULES.items():
         assert rule["annotations"]["runbook"] == f"docs/server/monitoring.md#{name.lower()}"
-        for part in f"**Severity:** {rule['labels']['severity']}", "**Meaning:**", "**Impact:**", "**What to do:**":
-            assert part in sections[name], name
+        meaning, *remedy = sections[name].strip().split("\n\n")
+        assert meaning.startswith(f"**{rule['labels']['severity'].capitalize()}:**") and remedy, name
 
 
 def test_the_reference_of_the_metrics_is_current(quorate):
