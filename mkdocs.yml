@@ -51,7 +51,7 @@ nav:
           - Large clusters: server/large-clusters.md
       - Operate:
           - Monitoring: server/monitoring.md
-          - Backup: server/backup.md
+          - Backup and disaster recovery: server/backup.md
           - Undo a deletion: server/undo.md
           - Back up an etcd: server/back-up-etcd.md
           - Disk space: server/disk-space.md
