@@ -197,7 +197,8 @@ def test_every_block_is_run():
                 "text": pages()}  # examples of output, and diagrams, which nothing can run
     # tests/release and tests/server read these blocks, or take the same steps.
     run_here["yaml"] = [f"docs/server/{name}.md" for name in ("patroni", "kubernetes", "helm")]
-    run_here["console"] = [f"docs/server/{name}.md" for name in ("install", "debian", "kubernetes", "helm", "migrate")]
+    run_here["console"] = [f"docs/server/{name}.md"
+                           for name in ("install", "debian", "kubernetes", "helm", "migrate", "undo", "back-up-etcd")]
     for page in pages():
         for block in BLOCK.finditer((ROOT / page).read_text()):
             if block["file"]:
