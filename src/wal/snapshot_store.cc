@@ -285,6 +285,9 @@ Result<void> SnapshotStore::finish(const Manifest& manifest, const std::string& 
   if (done) {
     const MutexLock lock{mutex_};
     marked_corrupt_.erase(path);
+    if (const auto sent = sent_.find(path); sent != sent_.end()) {
+      sent->second.remove_to.clear();  // the snapshot is needed again
+    }
   }
   QUORATE_RETURN_IF_ERROR(done);
   return sync_names(path, serves ? path : staging);
@@ -689,7 +692,8 @@ void SnapshotStore::mark_corrupt(GroupId group, const LogPosition& last, const s
 
 Result<void> SnapshotStore::remove(GroupId group, const LogPosition& last) {
   const std::string path = path_of(group, last);
-  const std::string trash = staging_of(group, last);
+  // This is not the staging folder, because a new snapshot can have the same position.
+  const std::string trash = env::join(folder_of(group), "deleted-" + name_of(last));
   {
     const MutexLock lock{mutex_};
     const auto sent = sent_.find(path);

@@ -479,6 +479,15 @@ TEST(Snapshots, AnAbandonedSnapshotLeavesNoFiles) {
   EXPECT_THAT(place.disk.paths(), IsEmpty());
 }
 
+TEST(Snapshots, ARemovalLeavesANewSnapshotOfTheSamePositionIntact) {
+  SnapshotDisk place;
+  ASSERT_TRUE(place.take().has_value());
+  const std::string file = place.snapshots.begin(kGroup, kAt).value() + "/data";
+  place.put(file, "new");
+  ASSERT_TRUE(place.snapshots.remove(kGroup, kAt).has_value());
+  EXPECT_THAT(place.disk.paths(), ElementsAre(file));
+}
+
 TEST(Snapshots, OnlyTheRecordedSnapshotIsKept) {
   SnapshotDisk place;
   const LogPosition older{Index{200}, Term{3}};
