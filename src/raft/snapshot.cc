@@ -67,7 +67,8 @@ void compact_unwanted_entries(Core& core) {
     for (const Progress& peer : leader->peers) {
       if (peer.pace() == ProgressState::kSnapshot) {
         point = std::min(peer.pending_snapshot(), point);
-      } else if (peer.may_be_catching_up() && peer.match() >= core.log.base().index) {
+      } else if (peer.may_be_catching_up() && peer.match() >= core.log.base().index &&
+                 core.now < peer.heard() + core.options.election_timeout) {
         point = std::min(peer.match(), point);
       }
     }

@@ -366,17 +366,17 @@ void Replica::carry_out(DriverTurn& turn) {
 }
 
 // A quiescent follower receives no heartbeats that it could answer, so the leader would not learn
-// that it can lead again. An answer does not wake the group.
+// whether it can lead. An answer does not wake the group.
 void Replica::report_applied_while_quiescent(const BasicStatus& at, DriverTurn& turn) {
-  if (at.asleep && !at.stopped && at.role == Role::kFollower &&
+  if (at.asleep && !is_fenced_ && !poisoned() && at.role == Role::kFollower &&
       reported_applied_ != state_.applied) {
     Message answer{at.id, at.leader, at.term, raft::HeartbeatAnswer{}};
     send(answer, turn);
   }
 }
 
-// A leader keeps its snapshot while a peer may need it. Otherwise, it would take snapshots again
-// and again for the groups that wait for their turn to be sent.
+// A leader keeps its snapshot while a running peer may need it. Otherwise, it would take snapshots
+// again and again for the groups that wait for their turn to be sent.
 void Replica::expire_snapshot(const BasicStatus& at, DriverTurn& turn) {
   if (at.restoring && !at.stopped) {
     snapshot_expires_at_ = turn.now + kSnapshotLifetime;
@@ -384,12 +384,17 @@ void Replica::expire_snapshot(const BasicStatus& at, DriverTurn& turn) {
   if (turn.now < snapshot_expires_at_) {
     return;
   }
-  const auto may_need_it = [](const PeerStatus& peer) {
-    return peer.pace != ProgressState::kReplicate;
-  };
   if (at.stopped) {
     snapshot_expires_at_ = kNever;
-  } else if (std::ranges::any_of(raft().status().peers, may_need_it)) {
+    return;
+  }
+  const std::vector<PeerStatus> peers = raft().status().peers;
+  bool is_needed = false;
+  for (std::size_t place = 0; place < peers.size(); ++place) {
+    is_needed |=
+        peers[place].pace != ProgressState::kReplicate && !share().peer_use(place).is_silent;
+  }
+  if (is_needed) {
     snapshot_expires_at_ = turn.now + kSnapshotLifetime;
   } else {
     snapshot_expires_at_ = kNever;

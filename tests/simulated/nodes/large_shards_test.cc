@@ -37,6 +37,9 @@ class LargeShards : public ::testing::Test {
       return test_.failing_restores_.contains(node_) ? invalid("restore() fails")
                                                      : Registers::restore(folder, position);
     }
+    Result<void> flush() override {
+      return test_.failing_flushes_.contains(node_) ? invalid("flush() fails") : Registers::flush();
+    }
 
    private:
     void wait_while_hanging() {
@@ -126,6 +129,7 @@ class LargeShards : public ::testing::Test {
   std::set<NodeId> hanging_;
   std::set<NodeId> failing_opens_;
   std::set<NodeId> failing_restores_;
+  std::set<NodeId> failing_flushes_;
   std::map<Kind, int> events_;
   std::optional<LibraryCluster> cluster_;
 };
@@ -221,6 +225,19 @@ TEST_F(LargeShards, ALeaderThatLeavesAvoidsAMemberThatHangs) {
   EXPECT_EQ(status(kThird).role, Role::kLeader);
 }
 
+TEST_F(LargeShards, ALeaderAvoidsAMemberThatHasFailedWhileTheGroupWasQuiescent) {
+  begin([](NodeOptions& options) { options.quiesce_after = 100ms; });
+  lead(kThird);
+  write(1);
+  ASSERT_TRUE(cluster_->await(cluster_->group(kFirst).backup("/backup")).done());
+  failing_flushes_ = {kFirst};  // the member flushes before it deletes the snapshot
+  run_for(25s);
+  ASSERT_EQ(status(kFirst).health, Health::kMachineFailed);
+  ASSERT_TRUE(cluster_->transfer_to_best_successor(kThird).done());
+  run_for(100ms);
+  EXPECT_EQ(status(kSecond).role, Role::kLeader);
+}
+
 // ---- A replica that fails
 
 TEST_F(LargeShards, AShardThatCannotOpenStopsNoOtherAndNeverVotes) {
@@ -290,6 +307,16 @@ TEST_F(LargeShards, ABackupLeavesNoSnapshotBehind) {
   start(kFirst);
   EXPECT_EQ(cluster_->read(kFirst), "a");
   EXPECT_EQ(events_[Kind::kFenced], 0);
+}
+
+TEST_F(LargeShards, AnAbsentMemberKeepsNoSnapshotAlive) {
+  begin();
+  lead(kFirst);
+  stop(kThird);
+  ASSERT_TRUE(cluster_->append("a").done());
+  ASSERT_TRUE(cluster_->await(cluster_->group(kFirst).backup("/backup")).done());
+  run_for(21s);
+  EXPECT_EQ(files_in(kFirst, "/data/snapshots/"), 0);
 }
 
 TEST_F(LargeShards, AnImportAndATransferLeaveNoSnapshotBehind) {
