@@ -74,7 +74,7 @@ func runCampaign(ctx context.Context, r *runner, tests []string, opts options) (
 			}
 		}
 		// Many tests fail in the same way, and the summary lists them all.
-		if run.hasFailed() && (isNew([2]string{run.Kind, run.Where}) || run.showOutput) {
+		if run.hasFailed() && (isNew(run.signature()) || run.showOutput) {
 			printFailure(run, opts.race, run.isVirtual && r.repeats(ctx, run))
 		}
 		screen.showProgress(fmt.Sprintf("%d of %d runs, %d failed", c.runs, len(jobs), c.failed))

@@ -76,6 +76,7 @@ func (w *workspace) instrumentTester() error {
 		}
 	}
 	if w.isService {
+		instrumentModel(append(w.packages[w.sibling("models")], w.packages[w.sibling("models1")]...))
 		return nil
 	}
 	starts, appliers := 0, 0
@@ -89,6 +90,17 @@ func (w *workspace) instrumentTester() error {
 		return unknownFramework("the tester does not call Make or read applyCh as the course's does")
 	}
 	return nil
+}
+
+// instrumentModel lets the linearizability check take virtual time.
+func instrumentModel(sources []*source) {
+	for _, file := range sources {
+		each(file.File, func(field *ast.KeyValueExpr) {
+			if step, ok := field.Value.(*ast.FuncLit); ok && identName(field.Key) == "Step" {
+				file.prepend(step.Body, "raftcheck.Checking()")
+			}
+		})
+	}
 }
 
 func takesOnlyBytes(file *source, function *ast.FuncDecl) bool {

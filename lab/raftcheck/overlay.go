@@ -15,7 +15,7 @@ import (
 
 // The oldest and the newest minor version of Go 1 with which the changes were tested. A newer version
 // must prove that it repeats a run.
-const oldestTestedGo, newestTestedGo = 19, 26
+var oldestTestedGo, newestTestedGo = 19, 27
 
 // A patch prepends a statement to a function, or replaces the callee of its calls.
 type patch struct {

@@ -22,6 +22,9 @@ import (
 // The tests start this program again as the command.
 func TestMain(m *testing.M) {
 	if os.Getenv("BE_RAFTCHECK") != "" {
+		if os.Getenv("GO_IS_NEW") != "" {
+			newestTestedGo = 0
+		}
 		main()
 		return
 	}
@@ -183,10 +186,24 @@ func TestAFailureThatDoesNotRepeatIsReported(t *testing.T) {
 	raftcheck(t, copyCourse(t), "-run Once -seeds 1", 1, "a second run with this seed has differed", "try again: ")
 }
 
+func TestANewGoMustRepeatARun(t *testing.T) {
+	t.Setenv("GO_IS_NEW", "1")
+	raftcheck(t, copyCourse(t), "-run Agree -seeds 1", 0, "in virtual time")
+	skipIfShort(t)
+	// The sleep depends on the process, so no two runs are equal.
+	src := copyCourse(t, `"sync"`, `"os"; "sync"`, "20 * time.Millisecond", "20*time.Millisecond + time.Duration(os.Getpid()%1000)*time.Microsecond")
+	raftcheck(t, src, "-run Exit -seeds 1", 1, "is too new for raftcheck", "The tests run in real time")
+}
+
+func TestTheTimeoutOfTheLinearizabilityCheckExpires(t *testing.T) {
+	raftcheck(t, copyLaterLab(t), "-run Checker -seed 1", 0, "the check has timed out")
+}
+
 func TestALaterLabGetsSeedsPanicsAndBlockedGoroutines(t *testing.T) {
 	lab := copyLaterLab(t)
 	raftcheck(t, lab, "-run Blocked|Panic -seeds 1", 1, "in virtual time", "repeat: raftcheck -run TestBlocked -seed 1",
-		"Notify, kvraft/server.go:32: chan send for 5 s, on n0", "Count, kvraft/server.go:23: mutex for 4 s, on n0",
+		"Notify, kvraft/server.go:32: chan send for 5 s, on n0", "Count, kvraft/server.go:23: waits for a mutex for 4 s, on n0",
+		"normal):\n    Notify, kvraft/server.go:30: holds the mutex for 5 s, on n0",
 		"index out of range [1] with length 1\n    in Notify, kvraft/server.go:32")
 	requests := func(seed string) string {
 		return regexp.MustCompile(`requests: \d+`).FindString(raftcheck(t, lab, "-run Busy -seed "+seed, 0, "requests: "))

@@ -58,7 +58,7 @@ func printFailure(run *result, withRace, isRepeatable bool) {
 	}
 	lines := append([]string{heading}, describe(run.verdict)...)
 	if run.isVirtual && !isRepeatable {
-		lines = append(lines, "a second run with this seed has differed; does your code use files, other processes, or maps with pointers as keys?")
+		lines = append(lines, "a second run with this seed has differed; perhaps "+ownRandomness)
 	}
 	label := map[bool]string{true: "repeat", false: "try again"}[isRepeatable]
 	lines = append(lines, label+": "+repeatCommand(run, withRace))

@@ -33,11 +33,12 @@ type job struct {
 	seed       int64
 	sampling   bool
 	showOutput bool
+	isTrial    bool
 }
 
 // These tests assume an idle machine. They limit the number of messages or the time of a request, or
 // they fail if a harmless election makes the tester repeat a command.
-var testsOfLimits = regexp.MustCompile(`Count|Bytes|Speed|Basic4A|Concurrent4A`)
+var testsOfLimits = regexp.MustCompile(`Count|Bytes|Speed|Progress|Basic4A|Concurrent4A`)
 
 // isBusy reports whether the run imitates a busy machine, which finds other bugs than an idle one.
 func (j job) isBusy() bool { return j.seed%2 == 0 && !testsOfLimits.MatchString(j.test) }
@@ -82,7 +83,7 @@ func (r *runner) runProcess(ctx context.Context, build *build, job job) (*result
 
 	isVirtual := build == r.virtual
 	settings := probe.Settings{Seed: job.seed, IsBusy: job.isBusy(), TraceFile: filepath.Join(folder, "trace"), Layout: r.layout,
-		Sampling: job.sampling, Daemons: r.space.hasDaemons}
+		Sampling: job.sampling, IsTrial: job.isTrial, Daemons: r.space.hasDaemons}
 	for _, own := range r.space.ownFolders() {
 		settings.Folders = append(settings.Folders, r.space.importPath(own))
 	}

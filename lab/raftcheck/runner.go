@@ -90,13 +90,15 @@ func (r *runner) buildVirtual(ctx context.Context, goRoot, version string) error
 		return err
 	}
 	screen.showProgress("Checking that your version of Go repeats a run")
-	sample := job{test: r.space.samplingTests()[0], seed: 1}
+	sample := job{test: r.space.samplingTests()[0], seed: 1, isTrial: true}
 	run, err := r.runProcess(ctx, r.virtual, sample)
 	if err == nil && !r.repeats(ctx, run) {
-		return fmt.Errorf("%s has not repeated a run of %s", version, sample.test)
+		return fmt.Errorf("two runs of %s have differed; either %s is too new for raftcheck, or %s", sample.test, version, ownRandomness)
 	}
 	return err
 }
+
+const ownRandomness = "your code uses files, other processes, or maps with pointers as keys"
 
 // repeats runs a test again with the same seed, and reports whether the same has happened.
 func (r *runner) repeats(ctx context.Context, run *result) bool {

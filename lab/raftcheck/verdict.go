@@ -129,9 +129,9 @@ func submatch(pattern *regexp.Regexp, text string, group int) string {
 	return ""
 }
 
-// sortGoroutines omits those of the tester. It begins with sends and mutexes, which should never block.
+// sortGoroutines omits those of the tester. It begins with mutexes and sends, which should never block.
 func (v *verdict) sortGoroutines(sol *solution) {
-	var suspicious, others []probe.Blocked
+	var holders, suspicious, others []probe.Blocked
 	for _, each := range v.Goroutines {
 		_, place, _ := strings.Cut(each.Where, ", ")
 		file, _, _ := strings.Cut(path.Base(place), ":")
@@ -142,11 +142,21 @@ func (v *verdict) sortGoroutines(sol *solution) {
 		}
 		switch {
 		case sol.owns(file):
-		case each.State == "mutex" || strings.HasPrefix(each.State, "chan send"):
+		case each.State == probe.HoldsMutex:
+			holders = append(holders, each)
+		case each.State == probe.AwaitsMutex || strings.HasPrefix(each.State, "chan send"):
 			suspicious = append(suspicious, each)
 		default:
 			others = append(others, each)
 		}
 	}
-	v.Goroutines = append(suspicious, others...)
+	v.Goroutines = append(append(holders, suspicious...), others...)
+}
+
+// signature is the same for failures that probably have the same cause.
+func (v verdict) signature() [3]string {
+	if len(v.Goroutines) > 0 && v.Goroutines[0].State == probe.HoldsMutex {
+		return [3]string{v.Kind, v.Where, v.Goroutines[0].Where}
+	}
+	return [3]string{v.Kind, v.Where}
 }

@@ -24,6 +24,7 @@ type Settings struct {
 	Seed      int64
 	TraceFile string
 	IsBusy    bool     // The run imitates a busy machine.
+	IsTrial   bool     // The run ends early, because it only shows whether this Go repeats a run.
 	Folders   []string // those of the solution, as they appear in stacks
 	Layout    Layout
 	Sampling  bool // The probe writes Samples, from which the command guesses the Layout.
@@ -43,6 +44,9 @@ type Note struct {
 	Digest   uint64    `json:",omitempty"`     // of the times of all requests so far
 	Blocked  []Blocked `json:",omitempty"`     // when the test fails
 }
+
+// These states of Blocked are not Go's.
+const HoldsMutex, AwaitsMutex = "holds the mutex", "waits for a mutex"
 
 // Blocked describes the goroutines that have long waited at one place.
 type Blocked struct {

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"sync"
 	"time"
+	"unsafe"
 )
 
 // The delays of an idle machine. Those of a busy one are up to 10 ms and 20 ms.
@@ -74,6 +75,18 @@ func Persisting(parts ...[]byte) {
 	}
 }
 
+var checkerSteps int
+
+// Checking is called in each step of the linearizability checker, whose timeout needs a running clock.
+func Checking() {
+	if !isVirtual {
+		return
+	}
+	if checkerSteps++; checkerSteps%100 == 0 {
+		time.Sleep(time.Millisecond)
+	}
+}
+
 // delayRequest also lets the clock advance if a solution sends its next request after each reply.
 func delayRequest(size int) {
 	if !isVirtual {
@@ -100,9 +113,30 @@ func (m *Mutex) Lock() {
 	maybePause()
 	m.server.stopIfKilled()
 	m.tracer.Lock()
+	if isVirtual {
+		hold := holding{mutex: m, since: TraceClock(), labels: labels()}
+		runtime.Callers(2, hold.callers[:])
+		holdings = append(holdings, hold)
+	}
 }
 
+// A holding says where a mutex was locked that is still locked.
+type holding struct {
+	mutex   *Mutex
+	since   time.Duration
+	labels  unsafe.Pointer
+	callers [2]uintptr // The first one may be sync.Cond.Wait.
+}
+
+var holdings []holding // only in virtual time, in which one goroutine runs at a time
+
 func (m *Mutex) Unlock() {
+	for i := len(holdings) - 1; i >= 0; i-- {
+		if holdings[i].mutex == m {
+			holdings = append(holdings[:i], holdings[i+1:]...)
+			break
+		}
+	}
 	m.tracer.Unlock()
 	maybePause()
 }

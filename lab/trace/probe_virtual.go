@@ -8,6 +8,7 @@ package raft
 import (
 	cryptorand "crypto/rand"
 	"math/rand"
+	"os"
 	"runtime"
 	"sort"
 	"strconv"
@@ -35,6 +36,7 @@ func labels() unsafe.Pointer { return runtime.Labels() }
 const (
 	housekeepingInterval = 100 * time.Millisecond
 	minGarbageBytes      = 128 << 20
+	trialTime            = 2 * time.Second
 )
 
 // keepHouse reports the progress, and collects garbage. The automatic collector is off, because it
@@ -53,6 +55,9 @@ func keepHouse() {
 		runtime.StartVirtualRun(random.Uint64(), 0) // The collector has drawn random numbers.
 		if round%10 == 0 {
 			writeNote(Note{Time: traceNow(), Digest: digest})
+		}
+		if settings.IsTrial && TraceClock() > trialTime {
+			os.Exit(0)
 		}
 		if TraceClock() > TestTimeout-time.Second {
 			noteBlockedGoroutines()
@@ -76,7 +81,7 @@ func noteBlockedGoroutines() {
 	runtime.EachWaitingGoroutine(func(id uint64, labels unsafe.Pointer, nanoseconds int64) {
 		waits[strconv.FormatUint(id, 10)] = wait{instanceOf(labels), time.Duration(nanoseconds)}
 	})
-	var all []Blocked
+	all := longHoldings()
 	dump := make([]byte, 16<<20)
 	for _, stack := range strings.Split(string(dump[:runtime.Stack(dump, true)]), "\n\n") {
 		header, frames := traceStackHeader.FindStringSubmatch(stack), TraceFrames(stack, traceFolders)
@@ -86,19 +91,36 @@ func noteBlockedGoroutines() {
 		if each := waits[header[1]]; each.time >= blockedTime && (each.owner == nil || !each.owner.hasEnded) {
 			state := header[2]
 			if strings.Contains(stack, "Mutex).Lock(") || strings.Contains(stack, "Mutex).RLock(") || traceStackInLock.MatchString(stack) {
-				state = "mutex"
+				state = AwaitsMutex
 			}
 			all = addBlocked(all, Blocked{Where: frames[0], State: state, Seconds: int(each.time.Seconds())}, each.owner)
 		}
 	}
-	sort.Slice(all, func(i, j int) bool { return all[i].Where < all[j].Where })
+	sort.SliceStable(all, func(i, j int) bool { return all[i].Where < all[j].Where })
 	writeNote(Note{Time: traceNow(), Digest: digest, Blocked: all})
+}
+
+// longHoldings returns the places at which running servers have locked a mutex long ago.
+func longHoldings() (all []Blocked) {
+	for _, hold := range holdings {
+		owner, held := instanceOf(hold.labels), TraceClock()-hold.since
+		frames := runtime.CallersFrames(hold.callers[:])
+		for more := held >= blockedTime && (owner == nil || !owner.hasEnded); more; {
+			var frame runtime.Frame
+			if frame, more = frames.Next(); traceIsOwnCode(frame.File, traceFolders) {
+				where := tracePlace(frame.Function, frame.File, frame.Line, traceFolders)
+				all = addBlocked(all, Blocked{Where: where, State: HoldsMutex, Seconds: int(held.Seconds())}, owner)
+				break
+			}
+		}
+	}
+	return all
 }
 
 // addBlocked adds a goroutine to those at the same place.
 func addBlocked(all []Blocked, one Blocked, owner *instance) []Blocked {
 	i := 0
-	for i < len(all) && all[i].Where != one.Where {
+	for i < len(all) && (all[i].Where != one.Where || all[i].State != one.State) {
 		i++
 	}
 	if i == len(all) {
@@ -106,7 +128,7 @@ func addBlocked(all []Blocked, one Blocked, owner *instance) []Blocked {
 	} else if one.Seconds > all[i].Seconds {
 		all[i].Seconds = one.Seconds
 	}
-	if owner != nil && isFirstTime([2]string{one.Where, owner.name}) {
+	if owner != nil && isFirstTime([3]string{one.Where, one.State, owner.name}) {
 		all[i].Servers = append(all[i].Servers, owner.name)
 		sort.Strings(all[i].Servers)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"course.test/labrpc"
+	"course.test/models"
 )
 
 func start() *labrpc.ClientEnd {
@@ -40,3 +41,14 @@ func TestPanic(t *testing.T) {
 }
 
 func TestMemory(t *testing.T) { start() }
+
+func TestChecker(t *testing.T) {
+	for timeout := time.After(time.Second); ; models.KvModel.Step() {
+		select {
+		case <-timeout:
+			fmt.Println("the check has timed out")
+			return
+		default:
+		}
+	}
+}
