@@ -16,23 +16,30 @@ jobs:
     with:
       command: ./dev test -L release  # runs `make release` first
       micromamba: true
+  # The tests run programs from npm and conda-forge. So the published files come from a job that runs nothing but the
+  # build, and that starts when the tests can no longer replace its artifact.
+  build:
+    needs: [test, files]
+    uses: ./.github/workflows/in-debian.yml
+    with:
+      command: make release
       artifact: dist
   draft:
-    needs: [test, files]
+    needs: build
     runs-on: ubuntu-24.04
     permissions:
       contents: write
     env:
       GH_REPO: ${{ github.repository }}
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@634f93cb2916e3fdff6788551b99b062d0335ce0  # v5.0.0
         with:
           name: dist
           path: dist
       - name: Check that the tag names the version in include/quorate/version.h
         run: ls "dist/quorate-${GITHUB_REF_NAME#v}.spdx.json"
       - run: >-
-          gh release create "$GITHUB_REF_NAME" dist/* --draft --verify-tag
+          gh release create "$GITHUB_REF_NAME" dist/* --draft --prerelease --verify-tag
           --notes "This release is NOT signed yet. CHANGELOG.md lists the changes."
         env:
           GH_TOKEN: ${{ github.token }}
