@@ -6,7 +6,6 @@
 #include "env/posix/system.h"
 #include "lab/bench/bench.h"
 #include "lab/bench/local_cluster.h"
-#include "quorate/options.h"
 
 namespace quorate::bench {
 namespace {
@@ -317,7 +316,6 @@ Result<void> bench_groups(const Setting& setting, const GroupsWork& work, const 
     setting.progress(std::to_string(groups) + " groups begin", 0, kSteps);
     auto cluster = LocalCluster::make({.parent = setting.directory,
                                        .quiesce_after = kQuiesceAfter,
-                                       .segment_bytes = NodeOptions{}.segment_bytes,
                                        .interrupted = setting.interrupted});
     if (!cluster) {
       return cluster.error();

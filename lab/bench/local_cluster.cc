@@ -92,8 +92,7 @@ Result<void> LocalCluster::start(std::size_t which) {
   const std::string id = std::to_string(which + 1);
   auto child = Child::start(
       {"quorate", "bench-member", "--id", id, "--dir", directory() + "/n" + id, "--members",
-       describe(members_), "--quiesce-us", std::to_string(setup_.quiesce_after.count()),
-       "--segment-bytes", std::to_string(setup_.segment_bytes)},
+       describe(members_), "--quiesce-us", std::to_string(setup_.quiesce_after.count())},
       *setup_.interrupted);
   if (!child) {
     return child.error();

@@ -40,7 +40,6 @@ bool is_in_memory(const std::string& directory);
 struct LocalClusterSetup {
   std::string parent;  // the temporary directory is created here
   Duration quiesce_after{0};
-  std::uint32_t segment_bytes = wal::WalOptions{}.segment_bytes;
   const std::atomic<bool>* interrupted = nullptr;
 };
 

@@ -12,6 +12,7 @@
 #include "env/posix/system.h"
 #include "lab/bench/array_machine.h"
 #include "lab/bench/figures.h"
+#include "quorate/options.h"
 
 namespace quorate::bench {
 
@@ -159,8 +160,8 @@ Result<std::unique_ptr<MemberProcess>> MemberProcess::open(const MemberSetup& se
   options.create = true;
   options.listen = self->address;
   options.core.quiesce_after = setup.quiesce_after;
-  options.log.segment_bytes = setup.segment_bytes;
-  options.snapshots.after_bytes = 64U << 20U;
+  options.log.segment_bytes = NodeOptions{}.segment_bytes;
+  options.snapshots.after_bytes = NodeOptions{}.snapshot_after_bytes;
   for (const Location& member : setup.members.all()) {
     options.contacts[member.id] = member.address;
   }

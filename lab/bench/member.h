@@ -92,7 +92,6 @@ struct MemberSetup {
   std::string directory;
   Members members;            // the members of all groups
   Duration quiesce_after{0};  // Options::quiesce_after
-  std::uint32_t segment_bytes = wal::WalOptions{}.segment_bytes;
 };
 // Converts between members and text such as `1=127.0.0.1:4001,2=127.0.0.1:4002`.
 Result<Members> parse_members(const std::string& text);

@@ -318,7 +318,6 @@ struct MemberArguments {
   std::string directory;
   std::string members;
   std::int64_t quiesce_us = 0;
-  std::uint32_t segment_bytes = wal::WalOptions{}.segment_bytes;
 };
 
 // Runs one member until its input ends. This means that the benchmark has ended, so the process
@@ -334,8 +333,7 @@ int run_member(const MemberArguments& arguments) {
                                             .cluster = kCluster,
                                             .directory = arguments.directory,
                                             .members = members.value(),
-                                            .quiesce_after = Duration{arguments.quiesce_us},
-                                            .segment_bytes = arguments.segment_bytes});
+                                            .quiesce_after = Duration{arguments.quiesce_us}});
   if (!member) {
     std::fprintf(stderr, "quorate-lab bench-member: %s\n", member.error().message.c_str());
     return 1;
@@ -362,7 +360,6 @@ void add_bench_member_command(CLI::App& app, int& exit_code) {
   command->add_option("--dir", arguments->directory)->required();
   command->add_option("--members", arguments->members)->required();
   command->add_option("--quiesce-us", arguments->quiesce_us);
-  command->add_option("--segment-bytes", arguments->segment_bytes);
   command->callback([arguments, &exit_code] { exit_code = run_member(*arguments); });
 }
 

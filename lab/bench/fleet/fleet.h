@@ -1,5 +1,5 @@
 // `quorate-lab bench fleet`: the load of a large Kubernetes cluster
-// (docs/server/large-clusters.md).
+// (docs/internals/benchmarks.md).
 //
 //     the caller's thread   runs the steps (fleet.cc), which disturb the cluster (disturbances.h)
 //     FleetLoad's thread    writes and watches, and checks every response (resource.h)
