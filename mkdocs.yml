@@ -48,7 +48,6 @@ nav:
           - Helm chart: server/helm.md
           - Patroni: server/patroni.md
           - Sizing: server/sizing.md
-          - Large clusters: server/large-clusters.md
       - Operate:
           - Monitoring: server/monitoring.md
           - Backup and disaster recovery: server/backup.md
@@ -129,6 +128,7 @@ nav:
           - source/CONTRIBUTING.md
           - internals/building.md
           - internals/testing.md
+          - internals/benchmarks.md
           - internals/transcripts.md
           - internals/scenarios.md
           - internals/releasing.md

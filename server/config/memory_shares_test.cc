@@ -8,7 +8,7 @@
 namespace quorate::server {
 namespace {
 
-// Returns the shares in MiB, in the order of the table in docs/server/sizing.md.
+// Returns the shares in MiB, in the order of their declaration.
 std::vector<std::size_t> shares_in_mebibytes(std::uint64_t budget) {
   const MemoryShares all = divide_memory(budget << 20U);
   std::vector sizes{all.clients,       all.writes,    all.write_buffers,

@@ -16,7 +16,16 @@ const SITE = `${String(await once(server.stdout, "data")).match(/http:\S+\//)[0]
 
 await test("the search finds symptoms, flags and metrics, but no source code", async () => {
   for (const [words, expected] of [
-    ["a member is lost", "server/troubleshooting.html"],
+    ["a member is lost", "server/(troubleshooting|members).html"],
+    ["member is out of memory", "server/troubleshooting.html"],
+    ["crash loop", "server/troubleshooting.html"],
+    ["split brain", "server/troubleshooting.html"],
+    ["mvcc: database space exceeded", "server/(troubleshooting|disk-space).html"],
+    ["point-in-time recovery", "server/backup.html"],
+    ["restore a deleted namespace", "server/undo.html"],
+    ["add a node", "library/membership.html"],
+    ["backpressure", "(library/requests|server/limits).html"],
+    ["flaky test", "learning/course.html"],
     ["--bcrypt-cost", "#--bcrypt-cost"],
     ["etcd_server_has_leader", "#etcd_server_has_leader"],
     ["etcdserver: too many watches", "server/limits.html"],
