@@ -119,7 +119,7 @@ class QUORATE_API Node {
   // remembers the removal, so only join() can bring the group back. With Removal::kThisNode, the
   // request is refused while this node is a member of the group, because the other members rely on
   // its votes and entries: first call Group::remove() at the leader. If the replica has stopped,
-  // the leader must be reachable to confirm this (docs/library/operate.md#replace-one-replica).
+  // the leader must be reachable to confirm this (docs/library/operate.md).
   // After Removal::kAllMembers, never use the id of the group again.
   Future<Outcome> remove(GroupId group, Removal removal = Removal::kThisNode);
 

@@ -1,5 +1,5 @@
 // Divides the memory budget of a member (--memory-budget) among its caches, queues and responses.
-// docs/server/sizing.md has the table, and ADR 39 the reasons.
+// ADR 39 has the reasons.
 //
 // A share is an upper limit, and no reservation: Linux caches the store's files in the memory that
 // the member does not use. No share changes the effect of a command, so members may differ in them.

@@ -301,7 +301,7 @@ bool Replica::on_other_origin(const Message& message, std::uint64_t origin) {
         "this node and the leader " + node_label(message.from) +
         " have started from different data: their initial snapshots differ, or only one of them "
         "had one. The replica has stopped. Replace it "
-        "(docs/library/operate.md#replace-one-replica)";
+        "(docs/library/operate.md#replace-a-failed-replica)";
     is_fenced_ = true;
     report_event(observer_, NodeEvent::Kind::kFenced, id_, "the replica has stopped",
                  {{"error", why}});
