@@ -42,7 +42,7 @@ nav:
       - Set up:
           - Install: server/install.md
           - Debian packages: server/debian.md
-          - "Move from etcd, and back": server/migrate.md
+          - "Migrate from etcd, and back": server/migrate.md
           - Three hosts with TLS: server/three-hosts.md
           - Kubernetes: server/kubernetes.md
           - Helm chart: server/helm.md
