@@ -80,6 +80,7 @@ def test_the_program_follows_the_habits_of_other_programs(quorate):
     assert "Subcommands:\n  serve " in output_of(quorate, "help")
     for words in ["serve"], ["backup", "undo"], ["ctl", "put"], ["cert", "create"]:
         assert output_of(quorate, "help", *words) == output_of(quorate, *words, "--help")
+    assert output_of(quorate, "ctl", "help", "put") == output_of(quorate, "ctl", "put", "--help")
     assert len(re.findall(r"^[A-Z].*:\n  --", output_of(quorate, "help", "serve"), re.M)) == 10
 
 

@@ -248,6 +248,11 @@ const CommandSet& ctl_command_set() {
 
 int run(const std::vector<std::string>& words, const Environment& environment,
         const CommandSet& program) {
+  if (words.size() > 1 && words.front() == "help") {  // `help put` means `put --help`
+    std::vector<std::string> others{words.begin() + 1, words.end()};
+    others.emplace_back("--help");
+    return run(others, environment, program);
+  }
   const ParsedCommand parsed = find_command(program.commands, words);
   if (parsed.command == nullptr) {
     return print_help_or_error(program, parsed);
