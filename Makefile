@@ -28,7 +28,7 @@ setup:
 	@scripts/setup
 
 build:
-	@echo "This installs missing packages, and compiles the programs, the library and the examples."
+	@echo "This checks for missing packages, and compiles the programs, the library and the examples."
 	@$(call duration,20)
 	@scripts/setup build
 	@./dev build release quorate quorate-lab quorate_libraries examples
@@ -36,7 +36,7 @@ build:
 # PORT is the client port of the first server. `exec` makes the script a child of make, so that it stops when make is
 # killed.
 run:
-	@echo "This installs missing packages, compiles the server, and starts three members on this machine."
+	@echo "This checks for missing packages, compiles the server, and starts three members on this machine."
 	@$(call duration,13)
 	@scripts/setup build
 	@./dev build release quorate
@@ -55,7 +55,7 @@ docs:
 
 # The first step of the tests would build these targets too, but without showing the progress.
 test:
-	@echo "This installs missing packages, compiles everything, and runs unit tests, simulations and real servers."
+	@echo "This checks for missing packages, compiles everything, and runs unit tests, simulations and real servers."
 	@$(call duration,40)
 	@scripts/setup build test
 	@./dev build release quorate quorate-lab all_tests

@@ -1,6 +1,5 @@
 """Builds the static `quorate` with the release preset, and with the compiler and the newest libraries of Debian 13."""
 
-import os
 import re
 import shlex
 import shutil
@@ -57,7 +56,7 @@ class StaticProgram:
         output_of(IN_DEBIAN13, "cmake", "--fresh", "-G", "Ninja", "--preset", "release", "-B", self.build, "-Wno-dev",
                   "--no-warn-unused-cli", "--toolchain", FILES / "arm64.cmake", f"-DCMAKE_SYSROOT={self.sysroot.root}",
                   *(f"-DQUORATE_{part}=OFF" for part in ("TESTS", "BENCH", "EXAMPLES", "INSTALL")), cwd=ROOT)
-        jobs = os.environ.get("QUORATE_JOBS") or output_of("nproc").strip()
+        jobs = output_of(ROOT / "scripts/jobs").strip()
         run(IN_DEBIAN13, "ninja", "-C", self.build, "-j", jobs, "quorate")
 
     def collect_inputs(self):

@@ -10,7 +10,7 @@ from harness import ROOT, run
 UBUNTU = "ID=ubuntu\nID_LIKE=debian"
 
 
-def imitate(folder, command, files, programs=None, env=None):
+def imitate(folder, command, files, programs=None, goal=""):
     """Runs a command with replaced files, and with only the basic tools and these scripts in its PATH."""
     (folder / "bin").mkdir(exist_ok=True)
     for name in "bash", "cat", "env", "grep", "mktemp", "rm", "sed", "dpkg", "uname":
@@ -25,7 +25,7 @@ def imitate(folder, command, files, programs=None, env=None):
         steps += [f"{'cp' if path.startswith('/sys') else 'mount --bind'} {folder / str(number)} {path}"]
     steps += [f"PATH={shlex.quote(str(folder / 'bin'))} exec {command}"]
     return run("unshare", "--map-root-user", "--mount", "sh", "-ec", "\n".join(steps),
-               cwd=ROOT, env={"QUORATE_JOBS": ""} | (env or {}))
+               cwd=ROOT, env={"QUORATE_JOBS": "", "MAKE_GOAL": goal})
 
 
 def apt(folder, cmake="3.28.3-1build7"):
@@ -40,16 +40,17 @@ def test_the_relatives_of_debian_get_their_packages(folder, release):
 
 
 def test_a_system_that_is_too_old_installs_nothing(folder):
-    done = imitate(folder, "scripts/setup build", {"/etc/os-release": UBUNTU}, apt(folder, cmake="3.22.1-1ubuntu1"))
+    done = imitate(folder, "scripts/setup build", {"/etc/os-release": UBUNTU}, apt(folder, cmake="3.22.1-1ubuntu1"), "run")
     assert done.returncode == 1 and "docker run" in done.stderr
     assert "install" not in (folder / "apt.log").read_text()
 
 
-@pytest.mark.parametrize("release, groups, command", [
-    ("ID=fedora", "build", "sudo dnf install"), ("ID=manjaro\nID_LIKE=arch", "build", "sudo pacman"),
-    ("ID=alpine", "build", "make run'"), ("ID=fedora", "build test", "make test'")])
-def test_another_linux_gets_one_command(folder, release, groups, command):
-    done = imitate(folder, f"scripts/setup {groups}", {"/etc/os-release": release}, env={"MAKE_GOAL": ""})
+@pytest.mark.parametrize("release, goal, groups, command", [
+    ("ID=fedora", "run", "build", "sudo dnf install"), ("ID=manjaro\nID_LIKE=arch", "run", "build", "sudo pacman"),
+    ("ID=alpine", "run", "build", "make run'"), ("ID=fedora", "test", "build test", "make test'"),
+    ("ID=fedora", "docs", "docs wasm", "devcontainer up")])
+def test_another_linux_gets_one_command(folder, release, goal, groups, command):
+    done = imitate(folder, f"scripts/setup {groups}", {"/etc/os-release": release}, goal=goal)
     assert done.returncode == 1 and command in done.stderr.splitlines()[1] and "scripts/setup" not in done.stderr
 
 
