@@ -118,7 +118,7 @@ def on_post_page(output, page, **_):
     """Adds the anchors of rows, and search.js, which has to run before the theme's script."""
     if page.url in REFERENCES:
         output = ROW.sub(r'<tr id="\g<name>">\1', output)
-    # search.js requires each word of a query, so the index must also contain words such as "is".
+    # search.js requires each word of an error message, so the index must also contain words such as "is".
     output = output.replace('"trimmer, stopWordFilter"', '"trimmer"')
     return output.replace("</head>", f'<script src="{get_relative_url("site/search.js", page.url)}"></script></head>', 1)
 

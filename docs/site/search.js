@@ -1,9 +1,8 @@
-// Readers paste flags and error messages into the search. So a result must contain all words, except those of a question
-// such as "how do I", and `-` and `:` are not operators.
+// A result must contain all words of a short query, or of a pasted flag or error message, in which `-` and `:` are not
+// operators. A long question would find nothing in this way, so its words only rank the pages.
 window.__search = {
-  transform: (query) =>
-    (query.match(/\w+/g) ?? [])
-      .filter((word) => !/^(how|do|i|my|our|we)$/i.test(word))
-      .map((word) => `+${word}`)
-      .join(" "),
+  transform: (query) => {
+    const words = (query.match(/\w+/g) ?? []).filter((word) => !/^(a|an|the|to|from|how|do|i|my|our|we)$/i.test(word));
+    return words.map((word) => (words.length <= 3 || /:|--|_/.test(query) ? `+${word}` : word)).join(" ");
+  },
 };

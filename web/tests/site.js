@@ -25,6 +25,7 @@ await test("the search finds symptoms, flags and metrics, but no source code", a
     ["restore a deleted namespace", "server/undo.html"],
     ["add a node", "library/membership.html"],
     ["backpressure", "(library/requests|server/limits).html"],
+    ["how do I replace a dead node", "(server/members|library/membership).html"],
     ["flaky test", "learning/course.html"],
     ["--bcrypt-cost", "#--bcrypt-cost"],
     ["etcd_server_has_leader", "#etcd_server_has_leader"],
