@@ -167,7 +167,7 @@ TEST(LongTimers, ACorrectStateMachinePassesAllChecksWhileTimersExpireBetweenComm
 }
 
 TEST(LongTimers, AFailureJustBeforeATimerHasTheSkipAmongItsSteps) {
-  for (const std::uint64_t seed : {1U, 101U}) {
+  for (const std::uint64_t seed : {1U, 201U}) {
     const Report report = run_with(Mistake::kLateRenewalKeepsTimer, seed);
     EXPECT_THAT(report.failure, HasSubstr("no early recall"));
     EXPECT_THAT(report.steps, Contains(HasSubstr("the clocks skip 3")));
