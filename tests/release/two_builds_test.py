@@ -33,8 +33,8 @@ def test_the_other_build_reads_a_data_directory(programs, folder):
 
 def test_the_other_build_installs_a_snapshot_and_both_exchange_their_programs(programs, cluster):
     cluster.program, reader = programs
-    leader, = cluster.start_new(["leader"])
-    for number in range(200):  # more than the leader keeps in its log for slow members
+    leader, = cluster.start_new(["leader"], "--memory-budget=512MiB")
+    for number in range(200):  # more than the log keeps with this budget
         revision = leader.put(f"key/{number % 20}", f"{number:10}" * 100_000)["header"]["revision"]
     leader.etcdctl("compact", "--physical", "190")
     leader.etcdctl("defrag")

@@ -106,8 +106,8 @@ def test_alarms_and_compactions_are_logged(cluster):
 
 
 def test_both_sides_log_the_transfer_of_a_snapshot(cluster):
-    a = cluster.start_single("--election-timeout=1000", "--log-level=debug")
-    for _ in range(160):  # more than the leader keeps in its log for slow members
+    a = cluster.start_single("--election-timeout=1000", "--log-level=debug", "--memory-budget=256MiB")
+    for _ in range(160):  # more than the log keeps with this budget
         a.put("k", "v" * 1_000_000)
     wait_for(a, "a snapshot was taken")
     b = cluster.define_joining("b", "--initial-cluster-token=another")

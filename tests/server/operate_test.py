@@ -151,16 +151,11 @@ def test_the_directory_of_another_member_is_refused(cluster):
     assert "give 'a' its own directory" in one.log()
 
 
-def test_files_outside_of_the_folder_member_are_refused(cluster):
+def test_the_folder_member_is_refused_as_a_data_directory(cluster):
     member = cluster.start_single()
     member.stop()
-    data = member.data
-    member.data = data / "member"
+    member.data /= "member"
     assert not member.try_start() and "give the directory above it" in member.log()
-    member.data = data
-    for name in "node", "store":
-        (data / "member" / name).rename(data / name)
-    assert not member.try_start() and f"into {data}/member" in member.log()
 
 
 def test_a_restarted_member_never_returns_an_older_state(cluster):

@@ -91,6 +91,11 @@ class Hosts(contextlib.ExitStack):
         self.prepare(size, *flags)
         return self.observe()
 
+    def shorten_logs(self):
+        """Lets Quorate keep only 64 MiB of its log, so that a member which misses more needs a snapshot."""
+        for member in self.cluster.members:
+            member.flags += [] if member.is_etcd else ["--memory-budget=256MiB"]
+
     def prepare(self, size=3, *flags):
         self.members += self.cluster.members[:size]
         for member in self.cluster.members:

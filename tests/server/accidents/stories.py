@@ -289,6 +289,7 @@ def damaged_log(hosts):
 @accident("A bit flips in the leader's store")
 def damaged_store_of_the_leader(hosts):
     """An old value is damaged on the leader's disk. Then a follower returns that has missed 150 MB of writes."""
+    hosts.shorten_logs()
     leader, _, follower = hosts.found()
     hosts.kill(follower)
     write_megabytes(leader, 150)
@@ -319,6 +320,7 @@ def two_damaged_stores(hosts):
 def flipped_bit_in_memory(hosts):
     """While one follower is down, a value changes in the leader's memory, so that the leader decides a transaction
     wrongly. Then the follower returns, and needs a snapshot. For etcd, this memory is the mapped file of its store."""
+    hosts.shorten_logs()
     _, _, returning = hosts.found(3, "--experimental-snapshot-catchup-entries=10")
     hosts.kill(returning)
     leader, *others = hosts.leader_first()
