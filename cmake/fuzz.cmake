@@ -29,7 +29,7 @@ function(quorate_fuzz name)
   # minutes or allocates 512 MB. With a small quarantine, AddressSanitizer reuses freed memory, which is much faster.
   file(MAKE_DIRECTORY "${CMAKE_BINARY_DIR}/corpus/${name}" "${CMAKE_BINARY_DIR}/found")
   add_test(NAME ${name} WORKING_DIRECTORY "${CMAKE_BINARY_DIR}" COMMAND sh -c
-    "exec bin/${name} -max_total_time=\$QUORATE_FUZZ_SECONDS -max_len=4096 -timeout=120 -malloc_limit_mb=512 \
+    "exec bin/${name} -max_total_time=\${QUORATE_FUZZ_SECONDS:-5} -max_len=4096 -timeout=120 -malloc_limit_mb=512 \
      -artifact_prefix=found/${name}- corpus/${name} '${PROJECT_SOURCE_DIR}/tests/fuzz/corpus/${name}'")
   set_tests_properties(${name} PROPERTIES
     TIMEOUT 3600 ENVIRONMENT "ASAN_OPTIONS=quarantine_size_mb=4;UBSAN_OPTIONS=print_stacktrace=1")

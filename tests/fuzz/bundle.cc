@@ -17,7 +17,7 @@ std::string encode_all(const std::vector<PeerMessage>& all) {
   std::string out;
   for (const PeerMessage& said : all) {
     if (const auto* message = std::get_if<GroupMessage>(&said)) {
-      messages.add(message->group, message->message, message->origin);
+      messages.add(message->group, message->message, message->sender);
       continue;
     }
     std::visit(
