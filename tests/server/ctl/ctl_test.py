@@ -16,7 +16,7 @@ import subprocess
 
 import pytest
 
-from harness import TIMEOUT, free_port, output_of, run
+from harness import TIMEOUT, free_port, output_of, run, until
 
 HERE = pathlib.Path(__file__).resolve().parent
 NAMES = ("one", "two", "three")
@@ -194,8 +194,16 @@ def test_endpoints_have_the_columns_of_etcdctl_3_7(etcd, cluster, ctl):
         lines = output_of(*words, "--cluster", "-w=table").replace("│", "|").splitlines()
         return dict(zip(*([cell.strip() for cell in line.split("|")[1:-1]] for line in lines if "|" in line)))
 
+    def read_all(command):
+        tools = ctl, cluster.etcdctl_command()
+        return ([table(*tool, "endpoint", command) for tool in tools], output_of(*ctl, "endpoint", command, "--cluster"),
+                [output_of(*tool, "endpoint", command, "-w=fields").splitlines() for tool in tools])
+
+    def read_at_one_index(command):
+        """Soon after its start, the leader appends the quota of the index, which changes the status."""
+        return until(lambda: (outputs := read_all(command)) == read_all(command) and outputs, "the log stays unchanged")
+
     cluster.members[0].put("k", "v")
-    tools = ctl, cluster.etcdctl_command()
     status = ["ENDPOINT", "ID", "VERSION", "STORAGE VERSION", "DB SIZE", "IN USE", "PERCENTAGE NOT IN USE", "QUOTA", "IS LEADER",
               "IS LEARNER", "RAFT TERM", "RAFT INDEX", "RAFT APPLIED INDEX", "ERRORS", "DOWNGRADE TARGET VERSION",
               "DOWNGRADE ENABLED"]
@@ -203,12 +211,11 @@ def test_endpoints_have_the_columns_of_etcdctl_3_7(etcd, cluster, ctl):
             ("status", status, {"STORAGE VERSION": "3.7.0", "PERCENTAGE NOT IN USE": "0%", "QUOTA": "2.0 GB",
                                 "DOWNGRADE ENABLED": "false"}),
             ("hashkv", ["ENDPOINT", "HASH", "HASH REVISION"], {"HASH REVISION": "2"})):
-        ours, theirs = (table(*tool, "endpoint", command) for tool in tools)
+        (ours, theirs), simple, (our_fields, their_fields) = read_at_one_index(command)
         assert list(ours) == head and len(theirs) >= 2
         assert ours == ours | theirs | added
-        assert output_of(*ctl, "endpoint", command, "--cluster").split(", ") == list(ours.values())
-        ours, theirs = (output_of(*tool, "endpoint", command, "-w=fields").splitlines() for tool in tools)
-        assert [line for line in ours if line in theirs] == theirs
+        assert simple.split(", ") == list(ours.values())
+        assert [line for line in our_fields if line in their_fields] == their_fields
 
 
 def test_flags_of_etcdctl_3_7(cluster, ctl):
