@@ -534,9 +534,12 @@ TEST_F(Net, ASuspensionDuringTheDialDoesNotDelayTheDetectionOfAHalfOpenConnectio
   a.knows(b);
   ASSERT_EQ(a.dials(), kChannels);
   a.machine().pause();
+  b.machine().pause();  // or it would close the silent connections
   world_.run_for(100s);
   a.machine().resume();
+  b.machine().resume();
   ASSERT_TRUE(run_until([&] { return a.reaches(b); }));
+  ASSERT_EQ(a.dials(), kChannels);
   world_.network().isolate(a.machine());
   world_.run_for(3s);
   EXPECT_FALSE(a.reaches(b));
