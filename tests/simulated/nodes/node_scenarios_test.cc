@@ -291,6 +291,8 @@ TEST_F(NodesWithAFailingCommand, TheGroupKeepsALeaderWhoseErrorsNameTheCommandAn
                                   std::string{"it is poisonous"}, std::string{"restart it"}}) {
     EXPECT_THAT((*later)->detail, ::testing::HasSubstr(part));
   }
+  // A failed member does not take the leadership, even if the leader offers it.
+  node(first).transfer(kGroup, NodeId{other_than(first) + 1}, [](const Outcome& /*outcome*/) {});
   for (int checks = 0; checks < 100; ++checks) {
     world.run_for(100ms);
     ASSERT_EQ(leader(), first);
