@@ -534,7 +534,7 @@ TEST_F(Net, ASuspensionDuringTheDialDoesNotDelayTheDetectionOfAHalfOpenConnectio
   a.knows(b);
   ASSERT_EQ(a.dials(), kChannels);
   a.machine().pause();
-  b.machine().pause();  // or it would close the silent connections
+  b.machine().pause();  // a running peer would close the silent connections
   world_.run_for(100s);
   a.machine().resume();
   b.machine().resume();
