@@ -58,7 +58,8 @@ def test_a_first_host_that_has_lost_its_disk_stops_until_it_is_overruled(cluster
     b.flags.append("--initial-cluster-state=existing")
     cluster.add(b)
     b.start()
-    until(lambda: "learner" not in b.try_etcdctl("put", "k", "old").stderr)
+    cluster.move_leader(b)  # so b is a voter, and not a learner that waits for its promotion
+    b.put("k", "old")
     lose_disk_of_first_host(a)
     assert_stops(a, FOUNDED)
     assert b.is_running()
@@ -124,7 +125,8 @@ def test_a_forgotten_flag_does_not_act_again_but_the_command_does(quorate, clust
     c = cluster.define_joining("c")
     cluster.add(c)
     c.start()
-    until(lambda: c.try_put("k", "v")[0] == 200)
+    cluster.move_leader(c)  # so c is a voter
+    c.put("k", "v")
     cluster.kill()
     a.launch()
     a.wait_for_log(f"{FORCE} is ignored")
