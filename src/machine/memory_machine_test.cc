@@ -77,6 +77,17 @@ class MemoryMachineTest : public testing::ApiTest {
     auto opened = Node::open(options, [this](GroupId) { return std::make_unique<Machine>(gate_); });
     ASSERT_TRUE(opened.has_value()) << opened.error().message;
     nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
+    wait_until_leader();
+  }
+  // Does not poll. AddressSanitizer would keep the memory of all refused requests, and this growth
+  // of the process would let the empty state count as a large one.
+  void wait_until_leader() {
+    const auto leads = std::make_shared<std::promise<bool>>();
+    node(1).group().read_until([leads](const Outcome& outcome, const StateMachine*) {
+      leads->set_value(outcome.done());
+      return true;
+    });
+    ASSERT_TRUE(leads->get_future().get());
   }
   // Waits until save() runs. It continues when the caller closes the returned descriptor.
   env::Descriptor hold_save() {
