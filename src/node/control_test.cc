@@ -235,7 +235,10 @@ TEST_F(ControlTest, TheOptionsOfAGroupChangeWhileItRuns) {
 }
 
 TEST_F(ControlTest, TheCommittedCommandsCanBeReadUntilASnapshotReplacesThem) {
-  begin_cluster(1);
+  members_ = {new_member(1)};
+  NodeOptions options = options_of(members_[0], Start::kNewCluster);
+  options.log_bytes = 4 * options.segment_bytes;  // the log keeps entries until it needs the space
+  nodes_.emplace(NodeId{1}, open(options).value());
   const Group group = node(1).group();
   const LogPosition first = add(1).position;
   const LogPosition second = add(2).position;
@@ -247,10 +250,7 @@ TEST_F(ControlTest, TheCommittedCommandsCanBeReadUntilASnapshotReplacesThem) {
   EXPECT_TRUE(group.read_log(second.index.next()).get()->empty());
 
   while (group.read_log(first.index).get()) {
-    for (int i = 0; i < 2000; ++i) {
-      group.propose("0", [](const Outcome&) {});
-    }
-    group.snapshot().wait();
+    group.propose("0" + std::string(100'000, ' ')).wait();
   }
   EXPECT_THAT(group.read_log(first.index).get().error().message,
               HasSubstr("a snapshot has replaced"));
