@@ -183,7 +183,7 @@ void respond_from_store(ServiceContext& context, Freshness freshness,
                             kv::Store& store, const ClientIdentity& now) -> PlanOrError {
                           Response response;
                           context.fill(*response.mutable_header(), store.keys().revision());
-                          if (const rpc::Status filled = fill(response, store, now); !filled.ok()) {
+                          if (rpc::Status filled = fill(response, store, now); !filled.ok()) {
                             return filled;
                           }
                           return plan_of(std::move(response));

@@ -111,7 +111,7 @@ void leases(ServiceContext& context, rpc::Call& call, const pb::LeaseLeasesReque
     read_store_to_respond(
         context, Freshness::kLinearizable, identity, answer.untyped(),
         [&context](const kv::Store& store, const ClientIdentity& now) -> PlanOrError {
-          if (const rpc::Status status = status_of(check_all_leases(store, now)); !status.ok()) {
+          if (rpc::Status status = status_of(check_all_leases(store, now)); !status.ok()) {
             return status;
           }
           return plan_lease_list(context, store);
@@ -147,24 +147,22 @@ PlanOrError plan_with_keys(const kv::Store& store, const ClientIdentity& identit
 void report_ttl(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& identity,
                 std::int64_t id, bool with_keys, LeaseTtl time,
                 const rpc::TypedReply<pb::LeaseTimeToLiveResponse>& answer) {
-  read_store_to_respond(
-      context, Freshness::kLinearizable, identity, answer.untyped(),
-      [&context, id, with_keys, time](const kv::Store& store,
-                                      const ClientIdentity& now) -> PlanOrError {
-        if (const rpc::Status known = status_of(store.auth().check_user(now.caller()));
-            !known.ok()) {
-          return known;
-        }
-        pb::LeaseTimeToLiveResponse response;
-        context.fill(*response.mutable_header(), store.keys().revision());
-        response.set_id(id);
-        response.set_ttl(time.granted > 0 ? time.left : -1);
-        response.set_grantedttl(time.granted);
-        if (with_keys) {
-          return plan_with_keys(store, now, response);
-        }
-        return plan_of(std::move(response));
-      });
+  const auto plan = [&context, id, with_keys, time](const kv::Store& store,
+                                                    const ClientIdentity& now) -> PlanOrError {
+    if (rpc::Status known = status_of(store.auth().check_user(now.caller())); !known.ok()) {
+      return known;
+    }
+    pb::LeaseTimeToLiveResponse response;
+    context.fill(*response.mutable_header(), store.keys().revision());
+    response.set_id(id);
+    response.set_ttl(time.granted > 0 ? time.left : -1);
+    response.set_grantedttl(time.granted);
+    if (with_keys) {
+      return plan_with_keys(store, now, response);
+    }
+    return plan_of(std::move(response));
+  };
+  read_store_to_respond(context, Freshness::kLinearizable, identity, answer.untyped(), plan);
 }
 
 void time_to_live(ServiceContext& context, rpc::Call& call,
