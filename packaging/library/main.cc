@@ -4,13 +4,16 @@
 
 int main(int argc, char** argv) {
   namespace cli = quorate::cli;
+  const auto add_log_command = [](CLI::App& app, int& exit_code) {
+    cli::add_log_command(app, exit_code, nullptr);
+  };
   const cli::Program program{
       .name = "quorate",
       .about = "Tools for Quorate's library. This build has no server; -DQUORATE_TOOLS=ON adds it.",
       .examples =
           "  quorate cert create n1 --host 10.0.0.1       create the certificate of a node\n"
           "  quorate members list --nodes 10.0.0.1:5001   print the members of a group\n",
-      .commands = {cli::add_log_command, cli::add_members_command, cli::add_cert_command},
+      .commands = {add_log_command, cli::add_members_command, cli::add_cert_command},
   };
   return cli::main_with(program, argc, argv);
 }

@@ -15,6 +15,7 @@
 #endif
 
 #include "server/cli/run_server.h"
+#include "server/member/store_repair.h"
 #include "server/tools/continuous_backup/backup_commands.h"
 #include "server/tools/ctl/run_ctl.h"
 
@@ -105,7 +106,9 @@ const Program& quorate_program() {
               add_snapshot_command,
               add_migrate_command,
               add_cert_command,
-              add_log_command,
+              [](CLI::App& app, int& exit_code) {
+                add_log_command(app, exit_code, server::check_has_store);
+              },
               add_members_command,
               add_version_command,
           },

@@ -1,11 +1,19 @@
 // The subcommands of `quorate`. Each function adds one subcommand with its options and its help.
 #pragma once
 
+#include <string>
+
+#include "base/result.h"
+#include "env/files.h"
 #include "server/cli/command_line.h"
 
 namespace quorate::cli {
 
-void add_log_command(CLI::App& app, int& exit_code);
+// Fails if the node in this directory must not continue alone.
+using ForceCheck = Result<void> (*)(env::Files& files, const std::string& node_directory);
+
+// `check` is null in a build without the server.
+void add_log_command(CLI::App& app, int& exit_code, ForceCheck check);
 void add_snapshot_command(CLI::App& app, int& exit_code);
 void add_migrate_command(CLI::App& app, int& exit_code);
 void add_members_command(CLI::App& app, int& exit_code);

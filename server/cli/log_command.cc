@@ -13,7 +13,6 @@
 #include "server/cli/command_helpers.h"
 #include "server/cli/commands.h"
 #include "server/config/member_folder.h"
-#include "server/member/store_repair.h"
 #include "wal/data_directory.h"
 #include "wal/log_inspection.h"
 
@@ -57,7 +56,7 @@ int verify(const std::string& directory) {
   return all ? 0 : 1;
 }
 
-int force(const std::string& directory, bool confirmed) {
+int force(const std::string& directory, bool confirmed, ForceCheck check) {
   if (!confirmed) {
     std::fprintf(
         stderr,
@@ -67,8 +66,10 @@ int force(const std::string& directory, bool confirmed) {
     return 1;
   }
   env::PosixFiles files;
-  if (const auto has_store = server::check_has_store(files, directory); !has_store) {
-    return print_error("quorate log", has_store.error());
+  if (check != nullptr) {
+    if (const auto allowed = check(files, directory); !allowed) {
+      return print_error("quorate log", allowed.error());
+    }
   }
   const auto forced = force_new_cluster(files, directory);
   if (!forced) {
@@ -85,7 +86,7 @@ int force(const std::string& directory, bool confirmed) {
 
 }  // namespace
 
-void add_log_command(CLI::App& app, int& exit_code) {
+void add_log_command(CLI::App& app, int& exit_code, ForceCheck check) {
   CLI::App* command =
       app.add_subcommand("log", "Inspect a node's log, or recover from the loss of a majority");
   command->require_subcommand(1);
@@ -109,8 +110,9 @@ void add_log_command(CLI::App& app, int& exit_code) {
   alone->add_option("DIR", *directory, "The directory of a node that is not running")->required();
   alone->add_flag("--i-have-lost-the-majority", *confirmed,
                   "Confirm that entries of the other members are lost, even acknowledged ones");
-  alone->callback(
-      [directory, confirmed, &exit_code] { exit_code = force(node_in(*directory), *confirmed); });
+  alone->callback([directory, confirmed, check, &exit_code] {
+    exit_code = force(node_in(*directory), *confirmed, check);
+  });
 }
 
 }  // namespace quorate::cli
