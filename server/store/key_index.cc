@@ -6,6 +6,7 @@
 #include <new>
 
 #include "base/assert.h"
+#include "wire/checksum.h"
 
 namespace quorate::kv {
 
@@ -69,7 +70,8 @@ void IndexedKey::add(const ChangeInfo& info) {
 
 // The cleaner (compaction_cleanup.h) calls this function for one change after another. If every
 // call moved the remaining changes to the front, cleaning a key would take quadratic time. So the
-// changes move only when at least half of the vector is free.
+// changes move only when a quarter to a half of the vector is free. This share differs between the
+// keys, like the steps in add(). Otherwise, they would all copy their vectors at the same moment.
 void IndexedKey::remove_before(Revision revision,
                                absl::FunctionRef<void(const ChangeInfo&)> removed) {
   if (older_ == nullptr) {
@@ -79,8 +81,9 @@ void IndexedKey::remove_before(Revision revision,
   const auto kept = std::find_if(
       first, older_->end(), [&](const ChangeInfo& info) { return info.revision() >= revision; });
   std::for_each(first, kept, removed);
-  if (kept - older_->begin() < older_->end() - kept) {
-    removed_ = static_cast<std::uint32_t>(kept - older_->begin());
+  removed_ = static_cast<std::uint32_t>(kept - older_->begin());
+  const std::size_t quarter = older_->size() / 4;
+  if (removed_ < quarter || removed_ < quarter + wire::checksum_of(key()) % (quarter + 1)) {
     return;
   }
   older_->erase(older_->begin(), kept);
