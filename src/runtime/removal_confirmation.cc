@@ -28,7 +28,7 @@ bool has_committed_removal(const Status& status, NodeId member) {
 // sender again.
 void serve_removal_confirmations(Runtime& runtime) {
   runtime.handle<ConfirmRemoval>(
-      [&runtime](NodeId from, const ConfirmRemoval& request, auto respond) {
+      [&runtime](NodeId from, const ConfirmRemoval& request, const auto& respond) {
         runtime.confirm_leadership(request.group, [=, &runtime](const Outcome& confirmed) {
           if (!confirmed.done()) {
             respond(false);
@@ -42,7 +42,7 @@ void serve_removal_confirmations(Runtime& runtime) {
 }
 
 void confirm_removal(Runtime& runtime, GroupId group, const std::set<NodeId>& nodes,
-                     std::function<void(bool is_removed)> done) {
+                     const std::function<void(bool is_removed)>& done) {
   if (nodes.empty()) {
     done(false);
     return;
@@ -50,8 +50,11 @@ void confirm_removal(Runtime& runtime, GroupId group, const std::set<NodeId>& no
   const auto unanswered = std::make_shared<std::size_t>(nodes.size());  // used by the event loop
   for (const NodeId node : nodes) {
     runtime.ask(node, ConfirmRemoval{group}, [unanswered, done](const Outcome&, bool is_removed) {
-      if (*unanswered > 0 && (is_removed || --*unanswered == 0)) {
-        *unanswered = 0;
+      if (*unanswered == 0) {
+        return;
+      }
+      *unanswered = is_removed ? 0 : *unanswered - 1;
+      if (*unanswered == 0) {
         done(is_removed);
       }
     });

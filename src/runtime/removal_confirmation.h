@@ -16,6 +16,6 @@ void serve_removal_confirmations(Runtime& runtime);
 // Asks these nodes whether the group has committed the removal of this node. Passes true to `done`
 // if the leader is among them, and confirms it.
 void confirm_removal(Runtime& runtime, GroupId group, const std::set<NodeId>& nodes,
-                     std::function<void(bool is_removed)> done);
+                     const std::function<void(bool is_removed)>& done);
 
 }  // namespace quorate
