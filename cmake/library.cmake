@@ -116,7 +116,7 @@ function(quorate_add_cli target)
   set_target_properties(${target} PROPERTIES UNITY_BUILD ${QUORATE_UNITY})
 endfunction()
 
-# Adds this program under the name `quorate`, and installs it with the library.
+# Adds the program of quorate_add_cli() under the name `quorate`, and installs it with the library.
 function(quorate_cli_without_server)
   find_package(CLI11 QUIET)
   find_package(fmt QUIET)

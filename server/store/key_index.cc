@@ -70,8 +70,8 @@ void IndexedKey::add(const ChangeInfo& info) {
 
 // The cleaner (compaction_cleanup.h) calls this function for one change after another. If every
 // call moved the remaining changes to the front, cleaning a key would take quadratic time. So the
-// changes move only when a quarter to a half of the vector is free. This share differs between the
-// keys, like the steps in add(). Otherwise, they would all copy their vectors at the same moment.
+// changes move only when a quarter to a half of the vector is free. A hash of the key chooses the
+// exact share. Otherwise, all keys would copy their vectors at once, and the memory would peak.
 void IndexedKey::remove_before(Revision revision,
                                absl::FunctionRef<void(const ChangeInfo&)> removed) {
   if (older_ == nullptr) {

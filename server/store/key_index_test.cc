@@ -1,4 +1,4 @@
-// Tests how the memory of the index follows keys that all change at the same rate.
+// Tests that a compaction frees the memory of the index in small steps.
 #include "server/store/key_index.h"
 
 #include <gtest/gtest.h>

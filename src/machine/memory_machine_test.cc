@@ -79,8 +79,9 @@ class MemoryMachineTest : public testing::ApiTest {
     nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
     wait_until_leader();
   }
-  // Does not poll. AddressSanitizer would keep the memory of all refused requests, and this growth
-  // of the process would let the empty state count as a large one.
+  // Waits until the node leads, without repeating a request. AddressSanitizer keeps freed memory,
+  // so repeated requests would enlarge the process. A MemoryMachine attributes such growth to its
+  // state, and would fork earlier than the tests expect.
   void wait_until_leader() {
     const auto leads = std::make_shared<std::promise<bool>>();
     node(1).group().read_until([leads](const Outcome& outcome, const StateMachine*) {
