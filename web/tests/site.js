@@ -19,6 +19,7 @@ await test("the search finds symptoms, flags and metrics, but no source code", a
     ["a member is lost", "server/(troubleshooting|members).html"],
     ["member is out of memory", "server/troubleshooting.html"],
     ["crash loop", "server/troubleshooting.html"],
+    ["frequent leader elections", "server/troubleshooting.html"],
     ["split brain", "server/troubleshooting.html"],
     ["mvcc: database space exceeded", "server/(troubleshooting|disk-space).html"],
     ["point-in-time recovery", "server/backup.html"],
