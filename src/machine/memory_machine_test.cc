@@ -79,9 +79,8 @@ class MemoryMachineTest : public testing::ApiTest {
     nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
     wait_until_leader();
   }
-  // Waits until the node leads, without repeating a request. AddressSanitizer keeps freed memory,
-  // so repeated requests would enlarge the process. A MemoryMachine attributes such growth to its
-  // state, and would fork earlier than the tests expect.
+  // Waits until the node leads. It must not poll: under AddressSanitizer, each request makes the
+  // process larger. The MemoryMachine would then think that its state is large, and fork too early.
   void wait_until_leader() {
     const auto leads = std::make_shared<std::promise<bool>>();
     node(1).group().read_until([leads](const Outcome& outcome, const StateMachine*) {
