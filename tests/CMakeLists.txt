@@ -12,7 +12,7 @@ quorate_module(sim_nodes FOLDERS simulated/nodes THREADS DEPS sim_runtime env_po
 if(QUORATE_HAVE_TESTS)
   quorate_repair_model()
 
-  # Checks that the program of -DQUORATE_TOOLS=OFF links without the server.
+  # The program of -DQUORATE_TOOLS=OFF, which must link without the server.
   quorate_add_cli(cli_without_server)
   target_compile_options(cli_without_server PRIVATE "SHELL:${QUORATE_TEST_FLAGS}")
   set_target_properties(cli_without_server PROPERTIES EXCLUDE_FROM_ALL ON)

@@ -1,11 +1,32 @@
 // The program `quorate` of a build without the server. It has only the subcommands that operators
 // of the library need.
+#include <string>
+
 #include "server/cli/commands.h"
+#include "server/config/markers.h"
+
+namespace quorate {
+namespace {
+
+// Only the server can tell whether a member can continue alone after a fault of its store.
+Result<void> check_no_store_fault(env::Files& files, const std::string& node_directory) {
+  for (const char* marker : {server::marker::kStoreFault, server::marker::kStoreRepair}) {
+    if (files.exists(env::join(node_directory, marker))) {
+      return invalid(
+          "this directory belongs to a server whose store has had a fault, and a build without the "
+          "server cannot check the store. Repeat the command with the server's program");
+    }
+  }
+  return {};
+}
+
+}  // namespace
+}  // namespace quorate
 
 int main(int argc, char** argv) {
   namespace cli = quorate::cli;
   const auto add_log_command = [](CLI::App& app, int& exit_code) {
-    cli::add_log_command(app, exit_code, nullptr);
+    cli::add_log_command(app, exit_code, quorate::check_no_store_fault);
   };
   const cli::Program program{
       .name = "quorate",

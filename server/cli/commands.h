@@ -12,7 +12,6 @@ namespace quorate::cli {
 // Fails if the node in this directory must not continue alone.
 using ForceCheck = Result<void> (*)(env::Files& files, const std::string& node_directory);
 
-// `check` is null in a build without the server.
 void add_log_command(CLI::App& app, int& exit_code, ForceCheck check);
 void add_snapshot_command(CLI::App& app, int& exit_code);
 void add_migrate_command(CLI::App& app, int& exit_code);

@@ -66,10 +66,8 @@ int force(const std::string& directory, bool confirmed, ForceCheck check) {
     return 1;
   }
   env::PosixFiles files;
-  if (check != nullptr) {
-    if (const auto allowed = check(files, directory); !allowed) {
-      return print_error("quorate log", allowed.error());
-    }
+  if (const auto allowed = check(files, directory); !allowed) {
+    return print_error("quorate log", allowed.error());
   }
   const auto forced = force_new_cluster(files, directory);
   if (!forced) {

@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from harness import output_of, run, until
+from harness import ROOT, output_of, run, until
 from harness.certificates import LOCAL, Certificate
 from harness.migration import Migration
 
@@ -176,6 +176,17 @@ def test_a_member_without_its_store_cannot_be_forced(quorate, cluster):
     assert a.run_until_exit() == 1
     assert "is replacing its store" in a.log()
     assert "is replacing its store" in run(quorate, "log", "force-new-cluster", a.data, "--i-have-lost-the-majority").stderr
+
+
+@pytest.mark.parametrize("marker", ["store-fault", "store-repair"])
+def test_a_build_without_the_server_does_not_force_a_member_with_a_faulty_store(cluster, marker):
+    a, _, _ = cluster.start_new("abc")
+    cluster.stop()
+    force = [ROOT / "build/tests/cli_without_server", "log", "force-new-cluster", a.data, "--i-have-lost-the-majority"]
+    (a.data / "member/node" / marker).touch()
+    assert "cannot check the store" in run(*force).stderr
+    (a.data / "member/node" / marker).unlink()
+    assert "this node is the only member" in output_of(*force)
 
 
 def restore(snapshot, *members):
