@@ -13,8 +13,8 @@ Result<void> check_no_store_fault(env::Files& files, const std::string& node_dir
   for (const char* marker : {server::marker::kStoreFault, server::marker::kStoreRepair}) {
     if (files.exists(env::join(node_directory, marker))) {
       return invalid(
-          "this directory belongs to a server whose store has had a fault, and a build without the "
-          "server cannot check the store. Repeat the command with the server's program");
+          "the store of this member has had a fault. This build has no server, so it cannot check "
+          "the store. Repeat the command with the program that runs `quorate serve`");
     }
   }
   return {};
