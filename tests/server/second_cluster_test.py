@@ -182,11 +182,16 @@ def test_a_member_without_its_store_cannot_be_forced(quorate, cluster):
 def test_a_build_without_the_server_does_not_force_a_member_with_a_faulty_store(cluster, marker):
     a, _, _ = cluster.start_new("abc")
     cluster.stop()
-    force = [ROOT / "build/tests/cli_without_server", "log", "force-new-cluster", a.data, "--i-have-lost-the-majority"]
+    program = ROOT / "build/tests/cli_without_server"  # `make test` builds it
+    force = [program, "log", "force-new-cluster", a.data, "--i-have-lost-the-majority"]
+    log_before = output_of(program, "log", "dump", a.data)
     (a.data / "member/node" / marker).touch()
-    assert "cannot check the store" in run(*force).stderr
+    refused = run(*force)
+    assert refused.returncode == 1 and "cannot check the store" in refused.stderr
+    assert output_of(program, "log", "dump", a.data) == log_before
     (a.data / "member/node" / marker).unlink()
     assert "this node is the only member" in output_of(*force)
+    assert output_of(program, "log", "dump", a.data) != log_before
 
 
 def restore(snapshot, *members):
