@@ -71,10 +71,14 @@ def oversized_headers():
 
 
 def slow_writers():
-    """Each request sends 160 KB of a message of 1 MB."""
+    """Each request sends 64 KB of a message of 1 MB.
+
+    This fits into a stream's initial flow-control window. If a request exceeded the window, the server could reset its
+    stream and free its memory, and would then have no reason to close a connection.
+    """
     for stream in streams():
         yield frame(HEADERS, END_HEADERS, stream, grpc_head("KV/Put")) + frame(DATA, 0, stream, b"\0\0\x10\0\0")
-        yield from itertools.repeat(frame(DATA, 0, stream, bytes(16000)), 10)
+        yield from itertools.repeat(frame(DATA, 0, stream, bytes(16000)), 4)
 
 
 def slow_readers():
