@@ -10,12 +10,13 @@ namespace {
 
 // Only the server can tell whether a member can continue alone after a fault of its store.
 Result<void> check_no_store_fault(env::Files& files, const std::string& node_directory) {
-  for (const char* marker : {server::marker::kStoreFault, server::marker::kStoreRepair}) {
-    if (files.exists(env::join(node_directory, marker))) {
-      return invalid(
-          "the store of this member has had a fault. This build has no server, so it cannot check "
-          "the store. Repeat the command with the program that runs `quorate serve`");
-    }
+  const auto markers = server::read_markers(files, node_directory);
+  QUORATE_RETURN_IF_ERROR(markers);
+  if (markers->contains(server::marker::kStoreFault) ||
+      markers->contains(server::marker::kStoreRepair)) {
+    return invalid(
+        "the store of this member has had a fault. This build has no server, so it cannot check "
+        "the store. Repeat the command with the program that runs `quorate serve`");
   }
   return {};
 }

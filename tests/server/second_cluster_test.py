@@ -7,6 +7,7 @@ import pytest
 
 from harness import ROOT, output_of, run, until
 from harness.certificates import LOCAL, Certificate
+from harness.disks import strace
 from harness.migration import Migration
 
 pytestmark = pytest.mark.usefixtures("etcd")
@@ -185,11 +186,14 @@ def test_a_build_without_the_server_does_not_force_a_member_with_a_faulty_store(
     program = ROOT / "build/tests/cli_without_server"  # `make test` builds it
     force = [program, "log", "force-new-cluster", a.data, "--i-have-lost-the-majority"]
     log_before = output_of(program, "log", "dump", a.data)
-    (a.data / "member/node" / marker).touch()
+    marker_file = a.data / "member/node" / marker
+    marker_file.touch()
     refused = run(*force)
     assert refused.returncode == 1 and "cannot check the store" in refused.stderr
+    unreadable = run(*strace("%%stat,openat", "error=EIO"), f"-P{marker_file}", *force)
+    assert unreadable.returncode == 1 and "Input/output error" in unreadable.stderr
     assert output_of(program, "log", "dump", a.data) == log_before
-    (a.data / "member/node" / marker).unlink()
+    marker_file.unlink()
     assert "this node is the only member" in output_of(*force)
     assert output_of(program, "log", "dump", a.data) != log_before
 
