@@ -72,6 +72,7 @@ class QUORATE_API Bytes {
 
  private:
   friend class BytesBuilder;
+  friend class SpareReferences;
   // The reference counter of an allocation. The data follows it.
   struct Block {
     std::atomic<std::uint32_t> references{1};

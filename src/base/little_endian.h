@@ -10,6 +10,7 @@ namespace quorate {
 
 // Writes the lowest `width` bytes of the number to `at`.
 inline void write_little_endian(std::uint64_t number, std::size_t width, char* at) {
+#pragma GCC unroll 8  // so that the compiler writes all bytes with one instruction
   for (std::size_t i = 0; i < width; ++i) {
     at[i] = static_cast<char>(number >> (8 * i) & 0xffU);
   }

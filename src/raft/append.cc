@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/spare_references.h"
 #include "raft/core.h"
 
 namespace quorate::raft {
@@ -39,8 +40,9 @@ void take_entries(Core& core, std::span<const Entry> entries, Output& output) {
   if (fresh->index <= core.log.last().index) {
     truncate(core, fresh->index, output);
   }
+  SpareReferences references;
   for (; fresh != entries.data() + entries.size(); ++fresh) {
-    core.log.append(*fresh);
+    core.log.append({fresh->term, fresh->index, fresh->kind, references.copy(fresh->payload)});
     if (fresh->kind == EntryKind::kConfiguration) {
       configuration_appended(core, fresh->index, Configuration::decode(fresh->payload).value());
     }

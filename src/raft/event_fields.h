@@ -58,6 +58,9 @@ std::string_view visit_fields(const SnapshotFailed& e, auto&& show) {
 std::string_view visit_fields(const Propose& e, auto&& show) {
   show("id", e.id);
   show("bytes", e.payload.size());
+  if (!e.following.empty()) {
+    show("following", e.following.size());
+  }
   return "propose";
 }
 std::string_view visit_fields(const ChangeMembership& e, auto&& show) {
@@ -151,6 +154,9 @@ std::string_view visit_fields(const LoadEntries& read, auto&& show) {
 }
 std::string_view visit_fields(const Appended& outcome, auto&& show) {
   show("at", outcome.position);
+  if (outcome.count > 1) {
+    show("count", outcome.count);
+  }
   return "appended";
 }
 std::string_view visit_fields(const ReadReady& outcome, auto&& show) {

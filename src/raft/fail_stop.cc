@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "raft/invariants.h"
+#include "raft/shared_entries.h"
 
 namespace quorate::raft {
 namespace {
@@ -70,10 +71,12 @@ void FlightRecorder::record(std::uint64_t core_id, Instant now, Event event) {
   if (auto* received = std::get_if<Received>(&event)) {
     if (auto* append = std::get_if<Append>(&received->message.body)) {
       slot.entries = append->entries.size();
-      append->entries.clear();
+      clear_entries(append->entries);
     }
   } else if (auto* proposed = std::get_if<Propose>(&event)) {
+    slot.entries = proposed->following.empty() ? 0 : 1 + proposed->following.size();
     proposed->payload = Bytes{};
+    proposed->following = {};
   }
   slot.event = std::move(event);
 }

@@ -30,6 +30,27 @@ Log::Log(Restored restored, std::uint64_t window_bytes)
   drop_beyond_window(stable_);
 }
 
+// Continues copy() after the entry at `first`.
+std::uint64_t Log::copy_following(Index first, Index last, std::uint64_t max_bytes,
+                                  std::vector<Entry>& out) const {
+  const Index window = window_first();
+  std::uint64_t cost = entries_[first - window].cost();
+  SpareReferences references;
+  for (std::size_t i = first - window + 1; i <= last - window; ++i) {
+    const Entry& entry = entries_[i];
+    if (cost + entry.cost() > max_bytes) {
+      break;
+    }
+    cost += entry.cost();
+    Entry& copy = out.emplace_back();  // filling it in place is faster than moving it there
+    copy.term = entry.term;
+    copy.index = entry.index;
+    copy.kind = entry.kind;
+    copy.payload = references.copy(entry.payload);
+  }
+  return cost;
+}
+
 void Log::truncate_from(Index first) {
   // No leader conflicts with a committed entry (leader completeness, 5.4.3).
   QUORATE_ASSERT(first > committed_, std::to_string(first.value()) + " is committed");
@@ -62,8 +83,9 @@ void Log::reset(LogPosition base) {
 }
 
 void Log::drop_beyond_window(Index may_leave) {
+  SpareReferences references;
   while (bytes_ > window_limit_ && !entries_.empty() && entries_.front().index <= may_leave) {
-    drop_front();
+    drop_front(references);
   }
 }
 
@@ -106,14 +128,16 @@ void Log::fingerprint(Fingerprint& into) const {
   }
 }
 
-void Log::drop_front() {
+void Log::drop_front(SpareReferences& references) {
   bytes_ -= entries_.front().cost();
+  references.release(entries_.front().payload);
   entries_.pop_front();
 }
 
 void Log::drop_through(Index index) {
+  SpareReferences references;
   while (!entries_.empty() && entries_.front().index <= index) {
-    drop_front();
+    drop_front(references);
   }
 }
 

@@ -22,6 +22,7 @@
 #include "base/assert.h"
 #include "base/fingerprint.h"
 #include "base/ring.h"
+#include "base/spare_references.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
 #include "raft/term_runs.h"
@@ -148,8 +149,10 @@ class Log {
     runs_.append(entry.term);
     bytes_ += entry.cost();
   }
+  std::uint64_t copy_following(Index first, Index last, std::uint64_t max_bytes,
+                               std::vector<Entry>& out) const;
   void shrink();
-  void drop_front();
+  void drop_front(SpareReferences& references);
   void drop_through(Index index);
   void drop_beyond_window(Index may_leave);
 
@@ -173,17 +176,9 @@ class Log {
   if (first < window) {
     return 0;
   }
-  std::uint64_t cost = 0;
-  const std::size_t end = last - window + 1;
-  for (std::size_t i = first - window; i < end; ++i) {
-    const Entry& entry = entries_[i];
-    if (cost + entry.cost() > max_bytes && cost > 0) {
-      break;
-    }
-    cost += entry.cost();
-    out.push_back(entry);
-  }
-  return cost;
+  const Entry& entry = entries_[first - window];
+  out.push_back(entry);
+  return first == last ? entry.cost() : copy_following(first, last, max_bytes, out);
 }
 
 }  // namespace quorate::raft

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/assert.h"
 #include "base/little_endian.h"
 
 namespace quorate::wal {
@@ -23,8 +24,9 @@ inline void patch32(std::string& out, std::size_t at, std::uint32_t value) {
 
 // These functions are faster than read_little_endian(), and recovery calls them for each entry.
 inline std::uint32_t get32(std::string_view bytes, std::size_t at) {
-  const auto byte = [&](std::size_t i) {
-    return std::uint32_t{static_cast<unsigned char>(bytes[at + i])};
+  QUORATE_ASSERT(at + 4 <= bytes.size());
+  const auto byte = [first = bytes.data() + at](std::size_t i) {
+    return std::uint32_t{static_cast<unsigned char>(first[i])};
   };
   return byte(0) | byte(1) << 8U | byte(2) << 16U | byte(3) << 24U;
 }

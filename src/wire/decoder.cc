@@ -48,11 +48,12 @@ std::string_view Decoder::text(std::uint64_t size) {
   return result;
 }
 
-Bytes Decoder::to_bytes(std::string_view text) const {
+Bytes Decoder::to_bytes(std::string_view text) {
   if (in_ == nullptr || text.empty()) {
     return Bytes::copy_of(text);
   }
-  return in_->part(static_cast<std::size_t>(text.data() - in_->text().data()), text.size());
+  return references_.part(*in_, static_cast<std::size_t>(text.data() - in_->text().data()),
+                          text.size());
 }
 
 void Decoder::read(bool& value) {

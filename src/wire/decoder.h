@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "base/spare_references.h"
 #include "quorate/bytes.h"
 #include "quorate/types.h"
 
@@ -174,9 +175,10 @@ class Decoder {
   std::uint8_t limited(std::uint8_t value, std::uint8_t last);
   bool check_count(std::uint64_t count, std::size_t min_size, std::size_t max_count);
   std::uint64_t long_number();
-  Bytes to_bytes(std::string_view text) const;
+  Bytes to_bytes(std::string_view text);
 
   const Bytes* in_ = nullptr;
+  SpareReferences references_;  // to `in_`
   std::string_view rest_;
   std::string_view what_;
   std::array<PathStep, 6> path_{};

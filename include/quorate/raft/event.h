@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string>
 #include <variant>
 #include <vector>
@@ -37,11 +38,14 @@ struct SnapshotFailed {
 
 // ---- Requests. Each gets exactly one Answer with its id.
 
-// Appends a command to the log. Only the leader accepts it.
+// Appends a command to the log, and then the commands in `following`, each as its own entry. Only
+// the leader accepts them. If its log has no room for all, it appends the first ones
+// (Appended::count).
 struct Propose {
   RequestId id;
   Bytes payload;
   NodeId waiting_peer = kNoNode;  // the peer whose client waits, if that peer forwarded the command
+  std::span<const Bytes> following = {};  // must be valid only during Raft::step()
 };
 // Changes the members to `target`. One request may change any number of voters and learners.
 // Requires: `old_voters` is empty.

@@ -2,6 +2,7 @@
 // so that no memory is allocated in steady state.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -55,6 +56,7 @@ struct DeferredMessage {
 // index and another term is applied. Until then, its outcome is unknown.
 struct Appended {
   LogPosition position;
+  std::size_t count = 1;  // the number of appended commands, which have consecutive indexes
 };
 // The read may be answered by a state machine that has applied `index`.
 struct ReadReady {

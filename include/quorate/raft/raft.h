@@ -91,6 +91,7 @@ class QUORATE_API Raft {
   // configuration and, at the leader, the peers.
   [[nodiscard]] BasicStatus basic_status() const;
   [[nodiscard]] Status status() const;
+  [[nodiscard]] const Options& options() const;
   // Returns the entries from `first` on, or none if `first` is not in memory. This is for tests and
   // dumps.
   [[nodiscard]] std::vector<Entry> entries_from(Index first) const;
