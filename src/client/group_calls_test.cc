@@ -43,7 +43,7 @@ class GroupCallsTest : public ::testing::Test, private PortConnection::Events {
     sent_.pop_front();
     const std::string body =
         encode_client_message(ClientResponse{request.number, NodeId{request.port + 1}, outcome});
-    const auto head = net::frame_head(kClientResponseFrame, false, body);
+    const auto head = net::frame_head(kClientResponseFrame, false, Bytes::copy_of(body));
     streams_[request.port]->events->received(std::string{head.data(), head.size()} + body);
     calls_.work(now_);
     return request;

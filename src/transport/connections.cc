@@ -194,7 +194,7 @@ void OutboundConnection::on_connected(const Hello& host) {
 
 // ---- Sending
 
-SendResult OutboundConnection::send(FrameType type, bool skippable, const Bytes& body) {
+SendResult OutboundConnection::send(FrameType type, bool skippable, FrameBody body) {
   if (state_ != OutboundState::kUp) {
     return SendResult::kNotConnected;
   }

@@ -97,7 +97,7 @@ class OutboundConnection final : private FrameStream::Owner {
   // Must be called when the peer has connected to this node. Ends the delay before the next attempt
   // to connect. If another address than the first is being tried, begins again with the first.
   void connect_now();
-  SendResult send(FrameType type, bool skippable, const Bytes& body);
+  SendResult send(FrameType type, bool skippable, FrameBody body);
   // Passes queued frames to the stream, as many as the window permits.
   void flush();
   // Runs the timer if it is due.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/assert.h"
 #include "base/little_endian.h"
@@ -47,10 +48,13 @@ void seal_frame(std::span<std::byte> frame, FrameType type, bool skippable) {
   write_little_endian(wire::checksum_of({head + kSizeAt, frame.size() - kSizeAt}), kSizeAt, head);
 }
 
-std::array<char, kFrameHead> frame_head(FrameType type, bool skippable, std::string_view body) {
+std::array<char, kFrameHead> frame_head(FrameType type, bool skippable, FrameBody body) {
   std::array<char, kFrameHead> head{};
   put_head(head.data(), body.size(), type, skippable);
-  const std::array covered{std::string_view{head.data() + kSizeAt, kCovered}, body};
+  std::vector covered{std::string_view{head.data() + kSizeAt, kCovered}};
+  for (const Bytes& part : body.parts()) {
+    covered.push_back(part.text());
+  }
   write_little_endian(wire::checksum_of(covered), kSizeAt, head.data());
   return head;
 }

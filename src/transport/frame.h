@@ -31,6 +31,7 @@
 
 #include "base/result.h"
 #include "quorate/bytes.h"
+#include "transport/frame_body.h"
 
 namespace quorate::net {
 
@@ -63,7 +64,7 @@ struct Frame {
 // Writes the head of a frame into its first kFrameHead bytes. Requires: the body follows them.
 void seal_frame(std::span<std::byte> frame, FrameType type, bool skippable);
 // Returns the head of a frame with this body.
-std::array<char, kFrameHead> frame_head(FrameType type, bool skippable, std::string_view body);
+std::array<char, kFrameHead> frame_head(FrameType type, bool skippable, FrameBody body);
 
 // Finds the frames in a stream of bytes. The bytes are untrusted. After the first error, the reader
 // only returns this error.

@@ -69,7 +69,8 @@ TEST(Frame, IsReadCorrectlyWhereverItIsSplit) {
 }
 
 TEST(Frame, ASeparateHeadResultsInTheSameFrame) {
-  const auto head = frame_head(kSome, false, "abcde");
+  const auto head =
+      frame_head(kSome, false, std::vector{Bytes::copy_of("ab"), Bytes::copy_of("cde")});
   EXPECT_EQ((std::string{head.data(), head.size()} + "abcde"), framed("abcde"));
 }
 

@@ -13,7 +13,7 @@ constexpr std::size_t kSmallFrame = 4096;
 
 }  // namespace
 
-bool SendQueue::add(FrameType type, bool skippable, const Bytes& body) {
+bool SendQueue::add(FrameType type, bool skippable, FrameBody body) {
   if (bytes_ + kFrameHead + body.size() > limit_ && !empty()) {
     return false;
   }
@@ -21,7 +21,7 @@ bool SendQueue::add(FrameType type, bool skippable, const Bytes& body) {
   return true;
 }
 
-std::size_t SendQueue::add_dropping_oldest(FrameType type, bool skippable, const Bytes& body) {
+std::size_t SendQueue::add_dropping_oldest(FrameType type, bool skippable, FrameBody body) {
   std::size_t dropped = 0;
   for (; bytes_ + kFrameHead + body.size() > limit_ && !empty(); ++dropped) {
     drop_oldest();
@@ -30,7 +30,7 @@ std::size_t SendQueue::add_dropping_oldest(FrameType type, bool skippable, const
   return dropped;
 }
 
-void SendQueue::push(FrameType type, bool skippable, const Bytes& body) {
+void SendQueue::push(FrameType type, bool skippable, FrameBody body) {
   const std::size_t size = kFrameHead + body.size();
   if (frames_.empty()) {
     copied_.recycle();
@@ -40,16 +40,21 @@ void SendQueue::push(FrameType type, bool skippable, const Bytes& body) {
   }
   if (size <= kSmallFrame) {
     const std::span<std::byte> frame = copied_.extend(size);
-    std::copy_n(body.span().data(), body.size(), frame.data() + kFrameHead);
+    std::byte* next = frame.data() + kFrameHead;
+    for (const Bytes& part : body.parts()) {
+      next = std::ranges::copy(part.span(), next).out;
+    }
     seal_frame(frame, type, skippable);
     pieces_.push_back(copied_.take());
     frames_.push_back({1, size});
   } else {
-    const auto head = frame_head(type, skippable, body.text());
+    const auto head = frame_head(type, skippable, body);
     copied_.append({head.data(), head.size()});
     pieces_.push_back(copied_.take());
-    pieces_.push_back(body);
-    frames_.push_back({2, size});
+    for (const Bytes& part : body.parts()) {
+      pieces_.push_back(part);
+    }
+    frames_.push_back({static_cast<std::uint32_t>(1 + body.parts().size()), size});
   }
   bytes_ += size;
 }

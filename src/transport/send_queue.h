@@ -20,10 +20,10 @@ class SendQueue {
 
   // Adds a frame. Returns false if the queue would exceed its limit. An empty queue accepts any
   // frame.
-  bool add(FrameType type, bool skippable, const Bytes& body);
+  bool add(FrameType type, bool skippable, FrameBody body);
   // Adds a frame, and drops the oldest frames if there is no room. Returns the number of dropped
   // frames.
-  std::size_t add_dropping_oldest(FrameType type, bool skippable, const Bytes& body);
+  std::size_t add_dropping_oldest(FrameType type, bool skippable, FrameBody body);
 
   // Moves frames into `into` until their size reaches `max_bytes`. Frames are not split.
   void take(std::size_t max_bytes, std::vector<Bytes>& into);
@@ -38,7 +38,7 @@ class SendQueue {
     std::size_t bytes = 0;
   };
 
-  void push(FrameType type, bool skippable, const Bytes& body);
+  void push(FrameType type, bool skippable, FrameBody body);
   void drop_oldest();
 
   std::size_t limit_;

@@ -41,6 +41,16 @@ TEST(SendQueue, ReturnsFramesInOrder) {
   EXPECT_EQ(outbox.bytes(), 0U);
 }
 
+TEST(SendQueue, ABodyCanHaveSeveralParts) {
+  SendQueue outbox{30'000};
+  const std::vector small{bytes(1, 'a'), bytes(2, 'b')};
+  const std::vector large{bytes(1, 'a'), bytes(20'000, 'b'), bytes(1, 'c')};
+  outbox.add(kKind, false, large);
+  outbox.add(kKind, false, small);
+  EXPECT_EQ(outbox.add_dropping_oldest(kKind, false, large), 1U);
+  EXPECT_THAT(taken(outbox), ::testing::ElementsAre("abb", "a" + std::string(20'000, 'b') + "c"));
+}
+
 TEST(SendQueue, ManySmallFramesLeaveAsOnePiece) {
   SendQueue outbox{1U << 20U};
   for (int i = 0; i < 100; ++i) {

@@ -137,7 +137,7 @@ OutboundConnection* Transport::link(NodeId peer, Channel channel) const {
   return found == peers_.end() ? nullptr : found->second.links[place_of(channel)].get();
 }
 
-SendResult Transport::send(NodeId to, Channel channel, FrameType type, const Bytes& body,
+SendResult Transport::send(NodeId to, Channel channel, FrameType type, FrameBody body,
                            bool skippable) {
   QUORATE_ASSERT(is_owners(type));
   OutboundConnection* const to_peer = link(to, channel);

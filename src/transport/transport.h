@@ -160,7 +160,7 @@ class Transport {
 
   // Sends a frame. The memory of a large body is shared, not copied. Requires: the body has at most
   // max_frame bytes.
-  SendResult send(NodeId to, Channel channel, FrameType type, const Bytes& body,
+  SendResult send(NodeId to, Channel channel, FrameType type, FrameBody body,
                   bool skippable = false);
   [[nodiscard]] bool is_connected(NodeId peer, Channel channel) const;
   // Returns how many bytes for this peer and channel are unsent, in the queue or in the stream.

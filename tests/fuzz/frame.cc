@@ -56,7 +56,7 @@ std::string encode(const std::vector<net::Frame>& frames) {
   std::string out;
   for (const net::Frame& frame : frames) {
     const std::string_view body = frame.body.text();
-    const auto head = net::frame_head(frame.type, frame.skippable, body);
+    const auto head = net::frame_head(frame.type, frame.skippable, Bytes::copy_of(body));
     out.append(head.data(), head.size());
     out.append(body);
   }

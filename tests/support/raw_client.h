@@ -17,7 +17,7 @@ namespace quorate::testing {
 
 inline std::string request_frame(const ClientRequest& request) {
   const std::string body = encode_client_message(request);
-  const auto head = net::frame_head(kClientRequestFrame, false, body);
+  const auto head = net::frame_head(kClientRequestFrame, false, Bytes::copy_of(body));
   return std::string{head.data(), head.size()} + body;
 }
 inline std::string request_frame(const std::string& command = {}) {

@@ -110,7 +110,7 @@ class LonelyEnv final : public env::Env {
 
 std::string report_of(const DiscoveryReport& report) {
   const std::string body = encode(report);
-  const auto head = net::frame_head(net::FrameType::kReport, false, body);
+  const auto head = net::frame_head(net::FrameType::kReport, false, Bytes::copy_of(body));
   return std::string{head.data(), head.size()} + body;
 }
 

@@ -211,7 +211,7 @@ TEST_F(Net, NodesWithoutACommonVersionAreRefused) {
 // ---- Clients that are not nodes
 
 std::string frame_of(FrameType type, bool skippable, std::string_view body) {
-  const auto head = frame_head(type, skippable, body);
+  const auto head = frame_head(type, skippable, Bytes::copy_of(body));
   return std::string{head.begin(), head.end()}.append(body);
 }
 
