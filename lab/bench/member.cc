@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <charconv>
 #include <condition_variable>
+#include <cstring>
 #include <optional>
 #include <sstream>
 #include <utility>
@@ -15,12 +16,6 @@
 #include "quorate/options.h"
 
 namespace quorate::bench {
-
-Load::Load(Runtime& node, const LoadWork& work)
-    : node_(node),
-      work_(work),
-      value_(std::max<std::size_t>(work.payload, ArrayMachine::kKeyBytes) - ArrayMachine::kKeyBytes,
-             'x') {}
 
 Result<LoadDone> Load::run() {
   LoadDone done;
@@ -54,9 +49,12 @@ void Load::propose(Instant now) {
     return;
   }
   const auto key = static_cast<std::uint32_t>(number / work_.groups.size() % work_.keys);
-  node_.propose(work_.groups[number % work_.groups.size()], ArrayMachine::command(key, value_),
-                RequestRoute::kThisMember,
-                [this, now](const Outcome& outcome, StateMachine*) { answered(now, outcome); });
+  // The node copies the command, as it does for Group::propose().
+  thread_local std::string command;
+  command.resize(std::max<std::size_t>(work_.payload, ArrayMachine::kKeyBytes), 'x');
+  std::memcpy(command.data(), &key, ArrayMachine::kKeyBytes);
+  node_.propose(work_.groups[number % work_.groups.size()], command, RequestRoute::kThisMember,
+                [this, now](const Outcome& outcome) { answered(now, outcome); });
 }
 
 void Load::answered(Instant begun, const Outcome& outcome) {
@@ -295,7 +293,7 @@ void MemberProcess::commit(const Answer& answer, GroupId group) {
   Outcomes outcomes;
   while (ceased_ == ceased) {
     node_->propose(group, ArrayMachine::command(0, "again"), RequestRoute::kThisMember,
-                   without_machine(outcomes.taker()));
+                   outcomes.taker());
     if (outcomes.wait().fate == Fate::kDone) {
       answer.ok();
       return;

@@ -62,7 +62,7 @@ struct LoadDone {
 
 class Load {
  public:
-  Load(Runtime& node, const LoadWork& work);
+  Load(Runtime& node, LoadWork work) : node_(node), work_(std::move(work)) {}
 
   // Runs the load until all outcomes have arrived. Returns an error if a proposal was refused,
   // failed, or has an unknown outcome.
@@ -75,7 +75,6 @@ class Load {
 
   Runtime& node_;
   LoadWork work_;
-  std::string value_;
   Instant end_;
   std::atomic<std::uint64_t> begun_{0};
   Latencies latencies_;  // only the applier writes it

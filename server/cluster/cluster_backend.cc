@@ -39,8 +39,8 @@ void ClusterBackend::submit(const kv::StoreCommand& command, RequestRoute route,
     }
     const auto request = add_request(std::move(callback), nullptr);
     runtime().propose(kStoreGroup, std::move(encoded), route,
-                      [this, request, route](const Outcome& outcome, StateMachine* machine) {
-                        on_proposal_outcome(request, route, outcome, machine);
+                      [this, request, route](const Outcome& outcome) {
+                        on_proposal_outcome(request, route, outcome);
                       });
   });
 }
@@ -49,10 +49,9 @@ void ClusterBackend::submit(const kv::StoreCommand& command, RequestRoute route,
 // posted the notices about the batch to the event loop. So the answer is posted, too, and arrives
 // after these notices.
 void ClusterBackend::on_proposal_outcome(const std::shared_ptr<WaitingRequest>& request,
-                                         RequestRoute route, const Outcome& outcome,
-                                         StateMachine* machine) {
-  if (machine != nullptr) {
-    auto result = static_cast<kv::Store&>(*machine).take_outcome(outcome.position.index);
+                                         RequestRoute route, const Outcome& outcome) {
+  if (outcome.done()) {
+    auto result = store_.load()->take_outcome(outcome.position.index);
     loop_.post([this, request, result = std::move(result)]() mutable {
       if (leader() != self()) {
         const Instant now = env_.now();

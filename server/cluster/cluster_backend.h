@@ -64,6 +64,8 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   // Sets the runtime. Called once, before the first request. The runtime must end before this
   // object.
   void attach(Runtime& runtime) { runtime_.store(&runtime, std::memory_order_release); }
+  // Sets the state machine, before the runtime passes any command to it.
+  void set_store(kv::Store* store) { store_.store(store); }
 
   // Called before the runtime stops. Refused reads then report that the server has stopped.
   void will_stop() { stopping_.store(true); }
@@ -139,7 +141,7 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   };
   void submit(const kv::StoreCommand& command, RequestRoute route, CommandCallback callback);
   void on_proposal_outcome(const std::shared_ptr<WaitingRequest>& request, RequestRoute route,
-                           const Outcome& outcome, StateMachine* machine);
+                           const Outcome& outcome);
   void on_read_outcome(WaitingRequest& request, const Outcome& outcome, StateMachine* machine);
   [[nodiscard]] Fault local_read_error(const Outcome& outcome) const;
   std::shared_ptr<WaitingRequest> add_request(CommandCallback callback, StoreReader reader);
@@ -152,6 +154,7 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   BackendSettings settings_;
   ServerStats stats_;
   std::atomic<Runtime*> runtime_{nullptr};
+  std::atomic<kv::Store*> store_{nullptr};  // used only by callbacks that the applier calls
 
   std::atomic<std::uint64_t> leader_{0};
   std::atomic<std::uint64_t> term_{0};

@@ -327,8 +327,11 @@ Result<void> Member::open_runtime(RuntimeOptions options) {
                                         services_->settings().store};
   const auto make_store = [this, store](GroupId) {
     is_store_opening_ = true;
-    return host_.make_store(store);
+    auto made = host_.make_store(store);
+    backend_->set_store(made.get());
+    return made;
   };
+  options.keeps_command_order = false;  // the clients need no order among each other
   auto runtime = Runtime::open(env_, options, make_store, backend_.get());
   QUORATE_RETURN_IF_ERROR(runtime);
   runtime_ = std::move(*runtime);

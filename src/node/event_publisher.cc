@@ -96,6 +96,20 @@ std::vector<GroupId> EventPublisher::fenced() const {
   return groups;
 }
 
+void EventPublisher::on_outcomes(std::span<const Proposal> proposals, Fate fate) {
+  constexpr auto kCommands = static_cast<std::size_t>(RequestKind::kCommand);
+  const Instant now = env_.now();
+  std::uint64_t count = 0;
+  const MutexLock lock{mutex_};
+  for (const Proposal& proposal : proposals) {
+    if (proposal.done) {
+      answers_[kCommands].add(now - proposal.proposed_at);
+      ++count;
+    }
+  }
+  settled_[kCommands][static_cast<std::size_t>(fate)] += count;
+}
+
 void EventPublisher::on_state_change(GroupId group, const BasicStatus& at, StateChange what) {
   elections_won_ += what == StateChange::kBecameLeader ? 1U : 0U;
   const auto kind = kind_of(what);

@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -17,12 +18,13 @@
 #include "quorate/event.h"
 #include "quorate/group_status.h"
 #include "quorate/outcome.h"
+#include "runtime/common/command_batch.h"
 #include "runtime/common/runtime_observer.h"
 #include "runtime/repair/consistency_checker.h"
 
 namespace quorate {
 
-class EventPublisher final : public RuntimeObserver {
+class EventPublisher final : public RuntimeObserver, public CommandObserver {
  public:
   // The kinds of requests. Each kind has a counter for each outcome.
   enum class RequestKind : std::uint8_t { kCommand, kRead, kOther, kWait };
@@ -84,6 +86,11 @@ class EventPublisher final : public RuntimeObserver {
   void set_comparison(ConsistencyChecker* comparison) { comparison_ = comparison; }
   // Sets the object that receives on_step(), or null. Requires: the node has not started yet.
   void set_tracer(RuntimeObserver* tracer) { tracer_ = tracer; }
+
+  void on_outcomes(std::span<const Proposal> proposals, Fate fate) override;
+  void on_callback_error(const Error& error) override {
+    note(error.message + "; the request is not affected");
+  }
 
   void on_state_change(GroupId group, const BasicStatus& at, StateChange what) override;
   void on_runtime_event(const RuntimeEvent& event) override;

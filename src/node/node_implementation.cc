@@ -214,27 +214,35 @@ Result<void> NodeImplementation::begin_groups(const NodeOptions& options) {
 Outcome NodeImplementation::closed() { return refused(Refusal::kShutDown, "the node was closed"); }
 
 // Refuses a command that does not fit into a frame, because the leader could never replicate it.
-// Copies the command first: if there is no memory for the copy, throws and does not call `done`.
+// If there is no memory for the command, throws and does not call `done`.
 void NodeImplementation::propose(GroupId group, std::string_view command, RequestRoute route,
                                  bool is_timed, const RequestOptions& options, Done&& done) {
-  const bool fits = command.size() <= kMaxCommandBytes;
-  Bytes copy = fits ? Bytes::copy_of(command) : Bytes{};
+  const auto refuse = [&](Outcome refusal) {
+    OnceCallback<>{std::move(done), *publisher_, EventPublisher::RequestKind::kCommand}.answer(
+        std::move(refusal));
+  };
+  if (command.size() > kMaxCommandBytes) {
+    refuse(refused(Refusal::kInvalid, "command: " + std::to_string(command.size()) +
+                                          " bytes; at most " + std::to_string(kMaxCommandBytes)));
+    return;
+  }
   RequestConditions conditions = conditions_of(options, is_timed);
   conditions.min_version = options.min_version;
-  const auto submit = [&](Runtime& runtime, auto answer) {
-    if (!fits) {
-      answer(refused(Refusal::kInvalid, "command: " + std::to_string(command.size()) +
-                                            " bytes; at most " + std::to_string(kMaxCommandBytes)));
-      return;
+  const bool is_open = with_runtime([&](Runtime& runtime) {
+    CommandObserver* observer = publisher_.get();
+    if (options.deadline || options.cancel.stop_possible()) {
+      // Another thread can answer this command first, so a OnceCallback reports its outcome.
+      const auto once = std::make_shared<OnceCallback<>>(std::move(done), *publisher_,
+                                                         EventPublisher::RequestKind::kCommand);
+      interrupter_->watch(once, options);
+      done = [once](Outcome outcome) { once->answer(std::move(outcome)); };
+      observer = nullptr;
     }
-    runtime.propose(
-        group, std::move(copy), route,
-        [answer = std::move(answer)](Outcome&& outcome, StateMachine*) {
-          answer(std::move(outcome));
-        },
-        std::move(conditions));
-  };
-  request(EventPublisher::RequestKind::kCommand, std::move(done), submit, options);
+    runtime.propose(group, command, route, std::move(done), conditions, observer);
+  });
+  if (!is_open) {
+    refuse(closed());
+  }
 }
 
 // Serves a read with `max_staleness` locally if another such read recently contacted the leader.

@@ -126,7 +126,7 @@ class OnceCallback final : public Interruptible {
       return Result<void>{};
     });
     if (!called) {
-      publisher_.note(called.error().message + "; the request is not affected");
+      publisher_.on_callback_error(called.error());
     }
   }
 

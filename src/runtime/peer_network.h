@@ -28,8 +28,8 @@ class PeerNetwork final : public DriverPeers {
   Instant end_turn() { return transport_ ? transport_->turn() : kNever; }
   void close() { transport_.reset(); }
 
-  bool send(NodeId to, Channel channel, Bytes body) override {
-    return transport_ && transport_->send(to, channel, std::move(body));
+  bool send(NodeId to, Channel channel, FrameBody body) override {
+    return transport_ && transport_->send(to, channel, body);
   }
   void set_addresses(const Members& members) override;
   void retire_peer(NodeId node) override;

@@ -17,7 +17,7 @@ struct RecordingTransport final : PeerTransport {
       hosts[node].push_back(address.host);
     }
   }
-  bool send(NodeId /*to*/, Channel /*channel*/, Bytes /*body*/) override { return true; }
+  bool send(NodeId /*to*/, Channel /*channel*/, FrameBody /*body*/) override { return true; }
   Instant turn() override { return kNever; }
   [[nodiscard]] env::Address address() const override { return {}; }
 
@@ -52,7 +52,7 @@ TEST_F(PeerNetworkTest, AFailureToOpenTheTransportIsReportedOnce) {
   };
   PeerNetwork network{options, [] { return invalid("in use"); }, nullptr};
   network.begin_turn();
-  EXPECT_FALSE(network.send(kOther, Channel::kLog, {}));
+  EXPECT_FALSE(network.send(kOther, Channel::kLog, Bytes{}));
   EXPECT_EQ(network.end_turn(), kNever);
   network.begin_turn();
   EXPECT_THAT(errors, ElementsAre("in use"));

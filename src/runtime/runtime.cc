@@ -67,8 +67,7 @@ struct Runtime::Parts {
   void work();
   Result<std::unique_ptr<PeerTransport>> open_transport();
   Result<std::string> answer_discovery(const Bytes& question) const;
-  template <class Task>
-  void submit(Task task);
+  void refuse_as_busy(std::function<void()> refuse);
   [[nodiscard]] Instant deadline(std::optional<Duration> timeout = {}) {
     return env.now() + timeout.value_or(options.deadline);
   }
@@ -78,7 +77,7 @@ struct Runtime::Parts {
   const MachineFactory machines;
   RuntimeObserver* observer;
   NodeStorage storage;
-  DriverInbox inbox;
+  DriverInbox inbox{options.limits};
   WorkerActors workers;
   ReplicaStarter starter;
   PeerNetwork network;
@@ -107,7 +106,8 @@ Runtime::Parts::Parts(env::Env& node_env, RuntimeOptions node_options, MachineFa
               .is_witness = options.is_witness,
               .election_timeout = options.core.election_timeout,
               .limits = options.limits,
-              .campaigns_early = options.campaigns_early},
+              .campaigns_early = options.campaigns_early,
+              .keeps_command_order = options.keeps_command_order},
              first_request_number),
       actor(env.start_actor("loop", [this] { work(); })) {
   options.core.id = options.id;
@@ -180,20 +180,14 @@ Result<std::string> Runtime::Parts::answer_discovery(const Bytes& question) cons
   return encode(report);
 }
 
-// Passes a request to the driver. If it comes from a callback of the application, both the request
-// and its refusal wait for the next turn. Otherwise the stack would grow with each request, and a
-// callback that repeats refused requests would never return.
-template <class Task>
-void Runtime::Parts::submit(Task task) {
-  const bool is_from_callback = UserCallbackScope::is_active();
-  if (!driver.accept(task, env.is_on_loop() && !is_from_callback)) {
-    CallFunction refusal{
-        [callback = std::move(task.callback)] { callback(kBusyOutcome, nullptr); }};
-    if (is_from_callback) {
-      inbox.post(std::move(refusal));
-    } else {
-      refusal.function();
-    }
+// Calls `refuse` now, or in the next turn if the request comes from a callback of the application.
+// Otherwise the stack would grow with each request, and a callback that repeats refused requests
+// would never return.
+void Runtime::Parts::refuse_as_busy(std::function<void()> refuse) {
+  if (UserCallbackScope::is_active()) {
+    inbox.post(CallFunction{std::move(refuse)});
+  } else {
+    refuse();
   }
 }
 
@@ -294,20 +288,39 @@ Result<wal::ReadEntries> Runtime::read_log(GroupId group, Index first, Index las
 
 // A request with a term condition is neither forwarded nor retried, because no other leader can
 // have that term.
-void Runtime::propose(GroupId group, Bytes command, RequestRoute route, ResultCallback callback,
-                      RequestConditions conditions) {
-  const RequestRoute needed = conditions.term != Term{} ? RequestRoute::kThisMember : route;
-  const Instant deadline = parts_->deadline(conditions.deadline);
-  parts_->submit(ProposeTask{group, std::move(command), needed, std::move(callback), deadline,
-                             std::move(conditions)});
+void Runtime::propose(GroupId group, CommandBytes command, RequestRoute route, Done done,
+                      const RequestConditions& conditions, CommandObserver* observer) {
+  const BatchKey key{group,
+                     conditions.term != Term{} ? RequestRoute::kThisMember : route,
+                     conditions.term,
+                     conditions.is_timed,
+                     conditions.min_version,
+                     observer};
+  const Instant now = parts_->env.now();
+  Proposal proposal{std::move(done), now,
+                    now + conditions.deadline.value_or(parts_->options.deadline),
+                    conditions.cancel};
+  if (!parts_->inbox.post_command(key, std::move(command), proposal)) {
+    const auto batch = std::make_shared<CommandBatch>(key);
+    batch->add({}, std::move(proposal));
+    parts_->refuse_as_busy([batch] { batch->end(kBusyOutcome); });
+  }
 }
 
+// A read from a callback of the application waits for the next turn, so that the stack cannot grow.
 void Runtime::read(GroupId group, ReadKind kind, RequestRoute route, ResultCallback callback,
                    RequestConditions conditions) {
   const bool is_here = kind == ReadKind::kLocal || conditions.term != Term{};
   const Instant deadline = parts_->deadline(conditions.deadline);
-  parts_->submit(ReadTask{group, kind, is_here ? RequestRoute::kThisMember : route,
-                          std::move(callback), deadline, std::move(conditions)});
+  ReadTask task{group,
+                kind,
+                is_here ? RequestRoute::kThisMember : route,
+                std::move(callback),
+                deadline,
+                std::move(conditions)};
+  if (!parts_->driver.accept(task, parts_->env.is_on_loop() && !UserCallbackScope::is_active())) {
+    parts_->refuse_as_busy([refuse = std::move(task.callback)] { refuse(kBusyOutcome, nullptr); });
+  }
 }
 
 void Runtime::confirm_leadership(GroupId group, Done done) {

@@ -23,6 +23,7 @@
 #include "quorate/options.h"
 #include "quorate/raft/options.h"
 #include "quorate/state_machine.h"
+#include "runtime/common/command_batch.h"
 #include "runtime/common/members.h"
 #include "runtime/common/request_outcome.h"
 #include "runtime/common/runtime_observer.h"
@@ -69,10 +70,12 @@ class Runtime final : public PeerRequests {
   // Reads about a megabyte of entries, from `first` to at most `last`. Waits for the disk.
   Result<wal::ReadEntries> read_log(GroupId group, Index first, Index last);
 
-  // Appends the command to the log through the leader, and calls `callback` when this member has
-  // applied it. A command that may have been appended is never proposed again.
-  void propose(GroupId group, Bytes command, RequestRoute route, ResultCallback callback,
-               RequestConditions conditions = {});
+  // Appends the command to the log through the leader. If the command is done, the applier calls
+  // `done` before its next call of the state machine. A command that may have been appended is
+  // never proposed again. The commands for a group take effect in the order of these calls
+  // (command_router.h). If there is no memory, throws and does not call `done`.
+  void propose(GroupId group, CommandBytes command, RequestRoute route, Done done,
+               const RequestConditions& conditions = {}, CommandObserver* observer = nullptr);
   // A local read needs no leader, so it ignores `route`.
   void read(GroupId group, ReadKind kind, RequestRoute route, ResultCallback callback,
             RequestConditions conditions = {});

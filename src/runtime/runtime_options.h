@@ -53,6 +53,9 @@ struct RuntimeOptions {
   // Starts an election without waiting for the election timeout, if this node is the only voter, or
   // if the leader refuses connections (PeerTracker::on_connect_failed). Requires: no read leases.
   bool campaigns_early = false;
+  // The commands of this node take effect in the order of the calls of Runtime::propose(). If this
+  // is false, no command waits for another one, and none is refused because of the order.
+  bool keeps_command_order = true;
   wal::WalOptions log;
   SnapshotPolicy snapshots;
   HashPolicy hashes;  // after which entries the observer receives the hash of the state machine

@@ -28,7 +28,7 @@ std::string encode_all(const std::vector<PeerMessage>& all) {
         },
         said);
   }
-  return messages.empty() ? out : std::string{messages.take().text()};
+  return messages.empty() ? out : std::string{FrameBody{messages.take()}.joined().text()};
 }
 
 }  // namespace

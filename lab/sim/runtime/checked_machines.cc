@@ -79,6 +79,9 @@ class CheckedMachines::Checked final : public StateMachine,
                      std::vector<Result<std::string>>& results) override {
     return call_on_applier("apply()", [&] {
       delay_main_group();
+      if (group_ == kSimulatedGroup) {
+        all_.on_apply_(batch);
+      }
       return inner_->apply(batch, position, results).and_then([&] { return fail_if_broken(); });
     });
   }

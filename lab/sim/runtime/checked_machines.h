@@ -4,7 +4,10 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
+#include <span>
+#include <utility>
 #include <vector>
 
 #include "env/sim/faults.h"
@@ -14,8 +17,16 @@ namespace quorate::simenv {
 
 class CheckedMachines {
  public:
-  CheckedMachines(const ClusterSetup& setup, ClusterObserver& observer, RunReport& report)
-      : setup_(setup), observer_(observer), report_(report), nodes_(setup.nodes) {}
+  // Receives the commands of the main group, before a state machine applies them.
+  using OnApply = std::function<void(std::span<const Command>)>;
+
+  CheckedMachines(const ClusterSetup& setup, ClusterObserver& observer, RunReport& report,
+                  OnApply on_apply)
+      : setup_(setup),
+        observer_(observer),
+        report_(report),
+        on_apply_(std::move(on_apply)),
+        nodes_(setup.nodes) {}
 
   std::unique_ptr<StateMachine> make(Machine& host, env::Files& files, GroupId group);
   void add_to(Faults& faults, World& world);
@@ -48,6 +59,7 @@ class CheckedMachines {
   const ClusterSetup& setup_;
   ClusterObserver& observer_;
   RunReport& report_;
+  OnApply on_apply_;
   std::vector<NodeState> nodes_;
   bool is_healed_ = false;
 };

@@ -18,6 +18,8 @@
 #include "lab/sim/runtime/liveness.h"
 #include "lab/sim/runtime/membership_faults.h"
 #include "lab/sim/runtime/node_options.h"
+#include "lab/sim/runtime/pipelining_clients.h"
+#include "lab/sim/runtime/propose.h"
 #include "lab/sim/runtime/registers.h"
 #include "lab/sim/runtime/session_client.h"
 #include "lab/sim/runtime/side_groups.h"
@@ -107,6 +109,7 @@ class Run {
       run_with_damaged_disks();
     }
     check_violations();
+    pipelining_.check();
     check_history(history_, is_checked_, report_);
     fill_report();
     setup_.trace = {};  // keeps the shutdown of the machines out of the trace
@@ -173,18 +176,14 @@ class Run {
     return std::make_unique<NodeProgram>(options.id, std::move(node.value()), observer_);
   }
 
-  // Proposes a command that Registers::command() has encoded.
-  void propose(Runtime& node, const Bytes& command, RequestRoute route, const Done& done) const {
-    if (!setup_.typed) {
-      node.propose(kGroup, command, route, without_machine(done));
-      return;
+  // Implements PipeliningClients::Propose. A few commands are for this member alone.
+  bool propose_pipelined(std::size_t i, const Bytes& command, RequestConditions conditions,
+                         const Done& done) {
+    if (node(i) != nullptr) {
+      const RequestRoute route = random_.one_in(10) ? RequestRoute::kThisMember : route_;
+      propose_to(setup_, *node(i), command, route, done, std::move(conditions));
     }
-    const auto decode = [done](Outcome outcome, StateMachine*) {
-      outcome.result = outcome.done() ? MemoryRegisters::typed_result(outcome.result) : "";
-      done(std::move(outcome));
-    };
-    node.propose(kGroup, MemoryRegisters::typed_command(command), route, decode,
-                 {.is_timed = true});
+    return node(i) != nullptr;
   }
 
   [[nodiscard]] bool is_witness(std::size_t i) const { return setup_.witness && i == damaged(); }
@@ -210,6 +209,9 @@ class Run {
     requests_end_ = world_.now() + length;
     for (std::size_t client = 0; client < clients_.size(); ++client) {
       schedule_request(client);
+    }
+    if (setup_.pipelining) {
+      pipelining_.start(requests_end_);
     }
     world_.run_until(requests_end_);
   }
@@ -282,15 +284,15 @@ class Run {
                 });
       return;
     }
-    propose(node, Registers::command(operation.act, operation.key, operation.argument), route_,
-            [this, client, place](const Outcome& outcome) {
-              // A rejected command has a position in the log, but no effect.
-              const bool rejected =
-                  outcome.fate == quorate::Fate::kRefused && outcome.position != LogPosition{};
-              count("rejected command", rejected ? 1 : 0);
-              open_requests_.erase(place);
-              answered(client, place, outcome.fate, outcome.result);
-            });
+    propose_to(setup_, node, Registers::command(operation.act, operation.key, operation.argument),
+               route_, [this, client, place](const Outcome& outcome) {
+                 // A rejected command has a position in the log, but no effect.
+                 const bool rejected =
+                     outcome.fate == quorate::Fate::kRefused && outcome.position != LogPosition{};
+                 count("rejected command", rejected ? 1 : 0);
+                 open_requests_.erase(place);
+                 answered(client, place, outcome.fate, outcome.result);
+               });
   }
 
   void send_in_session(std::size_t client, std::size_t place, const sim::Operation& operation) {
@@ -304,8 +306,8 @@ class Run {
 
   void propose_somewhere(const std::string& bytes, SessionClient::Answered answered) {
     if (Runtime* node = this->node(random_.below(setup_.nodes))) {
-      node->propose(kGroup, Bytes::copy_of(std::string_view{bytes}), route_,
-                    [answered = std::move(answered)](const Outcome& outcome, StateMachine*) {
+      node->propose(kGroup, bytes, route_,
+                    [answered = std::move(answered)](const Outcome& outcome) {
                       if (outcome.fate == quorate::Fate::kDone) {
                         answered(outcome.result);
                       }
@@ -365,6 +367,7 @@ class Run {
       const NodeId target{fault.random.below(setup_.nodes) + 1};
       for_each_node(
           [target](Runtime& node) { node.transfer(kGroup, target, [](const Outcome&) {}); });
+      pipelining_.send_at_all_nodes();
     });
     state_machines_.add_to(faults_, world_);
     if (setup_.corrupt_one_log) {
@@ -446,7 +449,7 @@ class Run {
       const auto [i, life] = request.second;
       return !machine(i).up() || machine(i).life() != life;
     });
-    return waiting_ == 0 && open_requests_.empty();
+    return waiting_ == 0 && open_requests_.empty() && pipelining_.are_all_answered();
   }
 
   // Returns a command with a new value, for a key that the clients do not use.
@@ -469,11 +472,11 @@ class Run {
       if (!write->proposed.insert(&node).second) {
         return;
       }
-      propose(node, last_write(), RequestRoute::kThisMember,
-              [write, &node](const Outcome& outcome) {
-                write->proposed.erase(&node);
-                write->done |= outcome.fate == quorate::Fate::kDone;
-              });
+      propose_to(setup_, node, last_write(), RequestRoute::kThisMember,
+                 [write, &node](const Outcome& outcome) {
+                   write->proposed.erase(&node);
+                   write->done |= outcome.fate == quorate::Fate::kDone;
+                 });
     });
   }
 
@@ -483,12 +486,12 @@ class Run {
         succeeded();
         return;
       }
-      propose(*node(machine.index()), last_write(), RequestRoute::kThisMember,
-              [succeeded](const Outcome& outcome) {
-                if (outcome.done()) {
-                  succeeded();
-                }
-              });
+      propose_to(setup_, *node(machine.index()), last_write(), RequestRoute::kThisMember,
+                 [succeeded](const Outcome& outcome) {
+                   if (outcome.done()) {
+                     succeeded();
+                   }
+                 });
     };
     const auto request_status = [this](Machine& machine, const LivenessCheck::OnStatus& answered) {
       node(machine.index())->status(kGroup, answered);
@@ -760,7 +763,8 @@ class Run {
   Members members_;
   ClusterObserver observer_;
   std::map<std::size_t, std::string> refusals_;  // by node: why it has refused to start
-  CheckedMachines state_machines_{setup_, observer_, report_};
+  CheckedMachines state_machines_{setup_, observer_, report_,
+                                  [this](auto batch) { pipelining_.on_apply(batch); }};
   std::vector<sim::Operation> history_;
   std::vector<bool> is_checked_;  // by operation; false: it had no effect, so it is not checked
   Instant requests_end_;
@@ -769,6 +773,9 @@ class Run {
   // machine, and its life() when the request was sent.
   std::map<std::size_t, std::pair<std::size_t, std::uint64_t>> open_requests_;
   std::vector<Machine*> machines_;
+  // Precedes the world, whose nodes apply commands until they are destroyed.
+  PipeliningClients pipelining_{&world_, setup_.seed * 3 + 1,
+                                std::bind_front(&Run::propose_pipelined, this), report_};
   World world_;
   DiskFaults disks_;
   GroupFaults groups_{world_, members_, state_machines_, report_,

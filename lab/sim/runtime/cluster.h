@@ -49,6 +49,8 @@ struct ClusterSetup {
   bool keeps_whole_log = false;
   // Any node accepts requests, and forwards them to the leader.
   bool through_leader = false;
+  // Each node also has a client that does not wait for its outcomes (pipelining_clients.h).
+  bool pipelining = false;
   // Bits in the log of one node are flipped during the run, except in the last write, because
   // damage to it looks like a torn write. The other nodes keep a copy of all committed entries.
   bool corrupt_one_log = false;
@@ -68,8 +70,9 @@ struct ClusterSetup {
   std::uint32_t segment_bytes = 256U << 10U;  // small, so that segments end often
   std::uint32_t max_segments = wal::WalOptions{}.max_segments;
   Budgets budgets = {};
-  std::int64_t drift_ppm = 0;  // clocks run too fast or too slow by up to this much
-  std::size_t padding = 0;     // bytes added to the values of puts
+  std::size_t max_batch_commands = 3;  // small, so that a burst of commands needs several batches
+  std::int64_t drift_ppm = 0;          // clocks run too fast or too slow by up to this much
+  std::size_t padding = 0;             // bytes added to the values of puts
   Delays delays = {};
   bool uses_tls = false;
 

@@ -92,6 +92,20 @@ TEST(Cluster, UnderFaultsAllResultsAreLinearizable) {
   }
 }
 
+// Half of the leaders have room for only a few uncommitted commands, so that they cut batches.
+TEST(Cluster, UnderFaultsPipelinedCommandsKeepTheirOrder) {
+  const Counts counts = run_seeds(60, [](std::uint64_t seed) {
+    ClusterSetup setup = setup_of(seed);
+    setup.clients = 2;
+    setup.through_leader = setup.pipelining = true;
+    if (seed % 2 == 0) {
+      setup.core.max_uncommitted_bytes = 200;
+    }
+    return setup;
+  });
+  EXPECT_GT(counts.at("pipelined command"), 1000U);
+}
+
 TEST(Cluster, UnderLongFaultsAHealthyMajorityKeepsWriting) {
   run_seeds(20, setup_with_long_faults);
 }

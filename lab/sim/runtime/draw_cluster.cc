@@ -77,6 +77,8 @@ ClusterSetup draw_cluster(std::uint64_t seed, bool needs_disk_faults) {
     setup.core.compaction_tail = raft::kUnlimitedTail;
     setup.keeps_whole_log = trouble > 4 && !setup.group_faults && !setup.side_groups;
   }
+  setup.pipelining = !random.one_in(4);
+  setup.max_batch_commands = random.between(1, 5);
   return setup;
 }
 

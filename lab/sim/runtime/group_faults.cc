@@ -39,7 +39,7 @@ void GroupFaults::use_temporary_group(Faults::Fault& fault) {
     world_.after(remove_after + (Duration{5000} - before), [this, i, group, before] {
       if (Runtime* one = node_(i)) {
         one->propose(group, Registers::command(sim::Act::kPut, "k", "v"), RequestRoute::kThisMember,
-                     without_machine(ignore_outcome));
+                     ignore_outcome);
         one->snapshot(group, ignore_outcome);
         if (before == Duration{0}) {
           end_group(*one, group);

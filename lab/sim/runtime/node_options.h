@@ -31,6 +31,7 @@ inline RuntimeOptions options_of_node(const ClusterSetup& setup, NodeId id) {
   }
   options.limits.budgets = setup.budgets;
   options.limits.budgets.are_checked = true;
+  options.limits.max_batch_commands = setup.max_batch_commands;
   options.apply_threads = setup.apply_threads;
   if (setup.side_groups) {
     set_side_group_options(options);

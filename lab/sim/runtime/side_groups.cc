@@ -39,7 +39,7 @@ void use_side_groups(World& world, const GroupFaults::NodeOf& node, Instant end)
     for (const GroupId group : kSideGroups) {
       if (Runtime* one = node(i)) {
         one->propose(group, Registers::command(sim::Act::kPut, "k", "v"), RequestRoute::kThisMember,
-                     [](const Outcome&, StateMachine*) {});
+                     [](const Outcome&) {});
         one->read(group, ReadKind::kLocal, RequestRoute::kThisMember, query);
       }
     }

@@ -28,6 +28,9 @@ struct DriverLimits {
   // commands of each group that the applier has not received.
   std::size_t max_requests = 65536;
   std::uint64_t max_command_bytes = 64U << 20U;  // the limit for all waiting commands together
+  // The limits of a batch of commands (command_batch.h). A larger command is a batch of its own.
+  std::size_t max_batch_commands = 1024;
+  std::uint64_t max_batch_bytes = 1U << 20U;
   // Timers are rounded up to multiples of this, so that many groups send heartbeats together.
   Duration timer_precision = std::chrono::milliseconds{5};
   // The time that a stopping node has to hand leadership over.

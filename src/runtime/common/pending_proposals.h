@@ -7,10 +7,11 @@
 //     a joint configuration with this term   done when the final configuration is applied
 //     an entry with another term             failed
 //     a snapshot, or nothing in time         unknown
+//
+// A membership change waits here as a batch of one.
 #pragma once
 
 #include <cstddef>
-#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -18,27 +19,22 @@
 #include "base/ring.h"
 #include "quorate/raft/entry.h"
 #include "quorate/time.h"
-#include "runtime/common/request_outcome.h"
+#include "runtime/common/command_batch.h"
 
 namespace quorate {
 
 class PendingProposals {
  public:
-  // A proposal that is done when the entry at this position is applied.
-  struct AppliedProposal {
-    LogPosition position;
-    ResultCallback callback;
-  };
-
-  // Adds a proposal. Requires: the applier has not received an entry at this index yet.
-  void wait(LogPosition position, Instant deadline, ResultCallback callback);
-  // Moves the proposals for these entries to `due`, so that the applier completes them. Other
-  // proposals at the same indexes fail. Requires: these are the next entries that the applier
+  // Adds a batch. Requires: it has a position, and the applier has not received an entry at this
+  // index yet.
+  void wait(CommandBatch batch);
+  // Moves the proposals for these entries to `due`, in order, so that the applier completes them.
+  // Other proposals at the same indexes fail. Requires: these are the next entries that the applier
   // receives.
-  void take_applied(std::span<const Entry> entries, std::vector<AppliedProposal>& due);
+  void take_applied(std::span<const Entry> entries, std::vector<CommandBatch>& due);
   // Completes the current membership change. Called when a later configuration has removed this
   // node, because the node will not receive the final configuration of the change.
-  void on_removed();
+  void on_removed() { change_.end(done_at({})); }
   // Ends the proposals up to `index` with an unknown outcome. A snapshot replaces their entries.
   void on_snapshot(Index index);
   // Ends the proposals whose deadline has passed. Committed proposals have no deadline, because
@@ -50,25 +46,23 @@ class PendingProposals {
   // Ends all waiting proposals with an unknown outcome, for the reason `why`.
   void abandon(const std::string& why);
 
-  [[nodiscard]] std::size_t size() const { return waiting_.size() + (change_ ? 1 : 0); }
+  [[nodiscard]] std::size_t size() const { return count_ + change_.size(); }
   [[nodiscard]] bool empty() const { return size() == 0; }
 
  private:
-  struct WaitingProposal {
-    LogPosition position;
-    Instant deadline;
-    ResultCallback callback;
-  };
+  // Removes the proposals up to the index `last`, and calls `take` with each batch of them.
+  template <class Take>
+  void take_up_to(Index last, const Take& take);
+  void take_change(std::span<const Entry> entries, std::vector<CommandBatch>& due);
 
-  static void end_unknown(WaitingProposal& waiting, std::string why);
-  void end_change_unknown(std::string why);
-
-  // Sorted by index. After a truncation, two proposals can have the same index. The older is first.
-  Ring<WaitingProposal> waiting_;
-  Instant deadline_ = kNever;  // no proposal has an earlier deadline
+  // Sorted by their first index. After a truncation, batches of different terms can overlap.
+  Ring<CommandBatch> waiting_;
+  std::size_t count_ = 0;      // the proposals in `waiting_`
+  Instant deadline_ = kNever;  // no proposal in `waiting_` has an earlier deadline
   // The membership change whose joint configuration was applied. It is not done before the final
   // configuration is applied, because the old voters are needed until then.
-  std::optional<WaitingProposal> change_;
+  CommandBatch change_;
+  Instant change_deadline_ = kNever;
 };
 
 }  // namespace quorate

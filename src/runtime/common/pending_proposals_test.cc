@@ -22,10 +22,18 @@ LogPosition at(std::uint64_t index, std::uint64_t term) { return {Index{index}, 
 
 class PendingProposalsTest : public testing::Test {
  protected:
+  // Adds a batch with one proposal for each deadline.
+  void wait(LogPosition first, const std::vector<Instant>& deadlines) {
+    const auto record = [this](const Outcome& outcome) { heard_.push_back(describe(outcome)); };
+    CommandBatch batch;
+    for (const Instant deadline : deadlines) {
+      batch.add({}, {record, {}, deadline});
+    }
+    batch.set_position(first);
+    proposals_.wait(std::move(batch));
+  }
   void wait(LogPosition position, Instant deadline = kNever) {
-    proposals_.wait(position, deadline, [this](const Outcome& outcome, StateMachine*) {
-      heard_.push_back(describe(outcome));
-    });
+    wait(position, std::vector{deadline});
   }
   void apply(const std::vector<Entry>& entries) {
     due_.clear();
@@ -34,14 +42,16 @@ class PendingProposalsTest : public testing::Test {
   // Returns the indexes of the proposals that are done.
   std::vector<std::uint64_t> done() {
     std::vector<std::uint64_t> indexes;
-    for (const PendingProposals::AppliedProposal& due : due_) {
-      indexes.push_back(due.position.index.value());
+    for (const CommandBatch& due : due_) {
+      for (std::size_t place = 0; place < due.size(); ++place) {
+        indexes.push_back(due.position().index.value() + place);
+      }
     }
     return indexes;
   }
 
   PendingProposals proposals_;
-  std::vector<PendingProposals::AppliedProposal> due_;
+  std::vector<CommandBatch> due_;
   std::vector<std::string> heard_;
 };
 
@@ -73,6 +83,53 @@ TEST_F(PendingProposalsTest, TheTermDecidesBetweenTwoProposalsAtOneIndex) {
   EXPECT_EQ(proposals_.size(), 1U);
   apply({entry(6, 4)});
   EXPECT_THAT(heard_, ElementsAre(HasSubstr("failed at 5/2"), HasSubstr("failed at 6/2")));
+}
+
+TEST_F(PendingProposalsTest, ANewLeaderCutsABatch) {
+  wait(at(5, 2), std::vector(4, kNever));
+  apply({entry(5, 2)});
+  EXPECT_THAT(done(), ElementsAre(5));
+  apply({entry(6, 2), entry(7, 3)});
+  EXPECT_THAT(done(), ElementsAre(6));
+  EXPECT_THAT(heard_, ElementsAre(HasSubstr("failed at 7/2")));
+  proposals_.on_snapshot(Index{8});
+  EXPECT_THAT(heard_, ElementsAre(HasSubstr("failed at 7/2"), HasSubstr("unknown at 8/2")));
+  EXPECT_TRUE(proposals_.empty());
+}
+
+TEST_F(PendingProposalsTest, BatchesOfTwoTermsCanOverlap) {
+  wait(at(5, 2), std::vector(4, kNever));
+  wait(at(6, 4), std::vector(2, kNever));
+  apply({entry(5, 2), entry(6, 4)});
+  EXPECT_THAT(done(), ElementsAre(5, 6));
+  apply({entry(7, 4), entry(8, 4)});
+  EXPECT_THAT(done(), ElementsAre(7));
+  EXPECT_THAT(heard_, ElementsAre(HasSubstr("failed at 6/2"), HasSubstr("failed at 7/2"),
+                                  HasSubstr("failed at 8/2")));
+  EXPECT_TRUE(proposals_.empty());
+}
+
+TEST_F(PendingProposalsTest, EachProposalOfABatchHasItsOwnDeadline) {
+  wait(at(5, 2), {instant(100), instant(300), instant(100), instant(200)});
+  proposals_.expire(instant(100), Index{5}, false);
+  EXPECT_THAT(heard_, ElementsAre(HasSubstr("unknown at 7/2")));
+  EXPECT_EQ(proposals_.deadline(), instant(200));
+  apply({entry(5, 2), entry(6, 2), entry(7, 2), entry(8, 2)});
+  due_.at(0).end(done_at({}));
+  EXPECT_THAT(heard_, ElementsAre(HasSubstr("unknown at 7/2"), "done at 5/2", "done at 6/2",
+                                  "done at 8/2"));
+}
+
+TEST_F(PendingProposalsTest, AMembershipChangeIsDueAfterTheCommandsBeforeItsEnd) {
+  const Configuration joint{{NodeId{4}}, {NodeId{1}}, {}, {}};
+  wait(at(5, 2));
+  wait(at(6, 2));
+  wait(at(8, 2));
+  apply({{Term{2}, Index{5}, EntryKind::kConfiguration, joint.encode()},
+         entry(6, 2),
+         {Term{2}, Index{7}, EntryKind::kConfiguration, joint.final_form().encode()},
+         entry(8, 2)});
+  EXPECT_THAT(done(), ElementsAre(6, 7, 8));
 }
 
 // The caller may stop the old members when the change is done.

@@ -27,6 +27,21 @@ Outcome rejected_at(LogPosition position, const Error& rejection);
 Outcome failed_at(LogPosition position, std::string detail);
 Outcome unknown(std::string detail, LogPosition position = {});
 
+// Returns the outcome of a request whose deadline has passed while it waited for a leader.
+inline Outcome no_leader() {
+  return refused(Refusal::kNotLeader, "no leader has accepted the request in time");
+}
+// Returns the outcome of a request that was cancelled before it could take effect.
+inline Outcome cancelled() { return refused(Refusal::kTimedOut, "the request was cancelled"); }
+
+// Returns whether a request that this member's replica has refused may wait for a leader. All other
+// refusals go to the caller.
+inline bool is_temporary(const Outcome& outcome) {
+  return outcome.fate == Fate::kRefused &&
+         (outcome.why == Refusal::kNotLeader || outcome.why == Refusal::kTransferring ||
+          outcome.why == Refusal::kNotReady || outcome.why == Refusal::kTimedOut);
+}
+
 // Returns whether every other member would refuse the request as well.
 inline bool is_final_refusal(const Outcome& outcome) {
   return outcome.fate == Fate::kRefused &&
@@ -38,9 +53,9 @@ inline bool is_final_refusal(const Outcome& outcome) {
 // carried out.
 using ReviseConfiguration = std::function<Result<Configuration>(const Configuration& now)>;
 
-// Receives the outcome of a proposal or a read, exactly once. If the request is done, the applier
-// calls this function between two batches, and passes the state machine. Otherwise `machine` is
-// null. The function must not block.
+// Receives the outcome of a read, exactly once. If the read is done, the applier calls this
+// function between two batches, and passes the state machine. Otherwise `machine` is null. The
+// function must not block.
 using ResultCallback = std::function<void(Outcome outcome, StateMachine* machine)>;
 
 // Wraps a callback that needs only the outcome, and not the state machine.

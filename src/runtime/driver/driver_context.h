@@ -24,7 +24,7 @@ class DriverPeers {
   virtual ~DriverPeers() = default;
 
   // Sends a frame body, and returns false if it was dropped (PeerTransport::send).
-  virtual bool send(NodeId to, Channel channel, Bytes body) = 0;
+  virtual bool send(NodeId to, Channel channel, FrameBody body) = 0;
   // Receives the members of a group when its configuration changes. Their addresses may be new.
   virtual void set_addresses(const Members& members) = 0;
   // Receives a node that is no longer a member of any group on this node.
@@ -60,7 +60,8 @@ struct DriverContext {
   bool is_witness = false;  // see witness.h
   Duration election_timeout;
   DriverLimits limits;
-  bool campaigns_early = false;  // see RuntimeOptions
+  bool campaigns_early = false;     // see RuntimeOptions
+  bool keeps_command_order = true;  // see RuntimeOptions
 };
 
 }  // namespace quorate

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -29,12 +30,12 @@ struct FakePeers final : DriverPeers {
     Channel channel;
     PeerMessage message;
   };
-  bool send(NodeId to, Channel channel, Bytes body) override {
+  bool send(NodeId to, Channel channel, FrameBody body) override {
     if (!is_connected) {
       return false;
     }
     std::vector<PeerMessage> messages;
-    EXPECT_TRUE(decode(body, messages));
+    EXPECT_TRUE(decode(body.joined(), messages));
     for (PeerMessage& message : messages) {
       sent.push_back({to, channel, std::move(message)});
     }
@@ -54,7 +55,7 @@ struct FakePeers final : DriverPeers {
 };
 
 struct FakeWorkers final : DriverWorkers {
-  void post_all(DriverTurn& /*turn*/) override {}
+  void post_all(DriverTurn& turn) override { writes = std::exchange(turn.writes, {}); }
   void post_to_reader(DiskReaderTask task) override { reader.push_back(std::move(task)); }
   void post_to_snapshotter(SnapshotterTask task) override {
     snapshotter.push_back(std::move(task));
@@ -62,6 +63,7 @@ struct FakeWorkers final : DriverWorkers {
   void interrupt_transfers(NodeId /*peer*/) override {}
   [[nodiscard]] std::size_t applier_backlog(GroupId /*group*/) const override { return backlog; }
 
+  std::vector<wal::GroupWrite> writes;  // of the last turn
   std::vector<DiskReaderTask> reader;
   std::vector<SnapshotterTask> snapshotter;
   std::size_t backlog = 0;
@@ -110,14 +112,17 @@ class DriverFixture : public ::testing::Test {
   Done record() {
     return [this](Outcome outcome) { outcomes_.push_back(std::move(outcome)); };
   }
-  ProposeTask proposal(RequestRoute route = RequestRoute::kThroughLeader) {
-    return {kOne, Bytes::copy_of(std::string_view{"put"}), route, without_machine(record()),
-            turn_.now + std::chrono::seconds{5}};
+  // Posts a command for the group kOne. Returns false if the inbox is full.
+  bool post_command(std::string_view command, Done done,
+                    RequestRoute route = RequestRoute::kThroughLeader) {
+    Proposal proposal{std::move(done), env_.now(), env_.now() + std::chrono::seconds{5}};
+    return inbox_.post_command({kOne, route}, command, proposal);
   }
 
   server::SteppedEnv env_;
   std::unique_ptr<env::Actor> actor_ = env_.start_actor("loop", [] {});
-  DriverInbox inbox_;
+  DriverLimits limits_;  // of the inbox
+  DriverInbox inbox_{limits_};
   FakePeers network_;
   FakeWorkers workers_;
   DriverContext context_{
@@ -129,7 +134,7 @@ class DriverFixture : public ::testing::Test {
   RepairCoordinator repairs_{context_, turn_, state_, groups_, peers_};
   RequestGate gate_{state_, groups_, repairs_};
   RetryQueue retries_{context_, turn_};
-  RequestForwarder forwarder_{context_, turn_, state_, groups_, gate_, retries_, 100};
+  RequestForwarder forwarder_{context_, turn_, state_, groups_, retries_, 100};
   std::vector<Outcome> outcomes_;
 };
 

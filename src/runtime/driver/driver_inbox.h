@@ -1,52 +1,55 @@
-// DriverInbox: the mailbox of the Raft driver. It also counts the bytes of all commands that wait
-// for a turn, for a leader, or for the leader's response, so that the driver can apply
-// backpressure. Thread-safe.
+// DriverInbox: the mailbox of the Raft driver. Commands that arrive one after the other form a
+// batch here, until the driver's next turn takes it. So no command waits for a batch to fill.
+//
+// The inbox also counts the bytes of all commands that wait for a turn, for a leader, or for the
+// leader's response, so that the node can apply backpressure. Thread-safe.
 #pragma once
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <utility>
 #include <vector>
 
-#include "base/assert.h"
 #include "env/actor.h"
-#include "env/mailbox.h"
+#include "env/mutex.h"
+#include "runtime/common/actor_limits.h"
 #include "runtime/workers/actor_tasks.h"
 
 namespace quorate {
 
 class DriverInbox final : public DriverMailbox {
  public:
-  // Sets the actor that runs the driver. Requires: nothing was posted yet.
-  void set_actor(env::Actor& actor) {
-    QUORATE_ASSERT(actor_ == nullptr);
-    actor_ = &actor;
-  }
+  // `limits` must outlive the inbox.
+  explicit DriverInbox(const DriverLimits& limits) : limits_(limits) {}
 
-  void post(DriverTask task) override { mailbox_.put(std::move(task), *actor_); }
-  void post_all(std::vector<DriverTask>& tasks) override { mailbox_.put_all(tasks, *actor_); }
+  // Sets the actor that runs the driver. Requires: nothing was posted yet.
+  void set_actor(env::Actor& actor);
+
+  void post(DriverTask task) override;
+  void post_all(std::vector<DriverTask>& tasks) override;
+  // Adds a command to the newest task if that is a batch with room for it, and otherwise to a new
+  // batch. So a command overtakes no task. If is_full(), returns false and keeps `proposal`.
+  bool post_command(const BatchKey& key, CommandBytes command, Proposal& proposal);
   // Requests a turn of the driver without a task.
   void wake() { actor_->wake(); }
   // Moves all tasks into `tasks`. Requires: `tasks` is empty.
-  void take(std::vector<DriverTask>& tasks) {
-    QUORATE_ASSERT(tasks.empty());
-    mailbox_.take(tasks);
-  }
-  [[nodiscard]] std::size_t size() const { return mailbox_.size(); }
+  void take(std::vector<DriverTask>& tasks);
 
-  void add_command_bytes(std::uint64_t bytes) { command_bytes_ += bytes; }
-  // Requires: these bytes were added before.
-  void remove_command_bytes(std::uint64_t bytes) {
-    const std::uint64_t before = command_bytes_.fetch_sub(bytes);
-    QUORATE_ASSERT(before >= bytes);
-  }
-  [[nodiscard]] std::uint64_t command_bytes() const { return command_bytes_; }
+  // Returns whether the node must refuse commands and reads, because too many wait.
+  [[nodiscard]] bool is_full() const;
+  // Records that commands with this many bytes no longer wait.
+  void remove_command_bytes(std::uint64_t bytes);
+  [[nodiscard]] std::uint64_t command_bytes() const;
 
  private:
+  [[nodiscard]] bool exceeds_limits() const QUORATE_REQUIRES(mutex_);
+
+  const DriverLimits& limits_;
   env::Actor* actor_ = nullptr;
-  env::Mailbox<DriverTask> mailbox_;
-  std::atomic<std::uint64_t> command_bytes_{0};
+  mutable Mutex mutex_;
+  std::vector<DriverTask> tasks_ QUORATE_GUARDED_BY(mutex_);
+  // The number of commands and other tasks in `tasks_`. The first one wakes the driver.
+  std::size_t requests_ QUORATE_GUARDED_BY(mutex_) = 0;
+  std::uint64_t command_bytes_ QUORATE_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace quorate

@@ -14,40 +14,19 @@ namespace quorate {
 
 RaftDriver::RaftDriver(const DriverContext& context, std::uint64_t first_request_number)
     : context_(context),
-      forwarder_(context_, turn_, state_, groups_, gate_, retries_, first_request_number) {
+      forwarder_(context_, turn_, state_, groups_, retries_, first_request_number) {
   turn_.env = &context_.env;
 }
 
 // ---- Requests
 
-bool RaftDriver::is_overloaded() const {
-  return context_.inbox.size() >= context_.limits.max_requests ||
-         context_.inbox.command_bytes() >= context_.limits.max_command_bytes;
-}
-
-bool RaftDriver::accept(ProposeTask& request, bool is_on_event_loop) {
-  if (is_overloaded()) {
-    return false;
-  }
-  context_.inbox.add_command_bytes(request.payload.size());
-  if (is_on_event_loop && !turn_.is_running) {
-    direct_bytes_ += request.payload.size();
-    turn_.now = context_.env.now();
-    clients_.on_propose(request);
-    context_.inbox.wake();
-  } else {
-    context_.inbox.post(std::move(request));
-  }
-  return true;
-}
-
 bool RaftDriver::accept(ReadTask& request, bool is_on_event_loop) {
-  if (is_overloaded()) {
+  if (context_.inbox.is_full()) {
     return false;
   }
   if (is_on_event_loop && !turn_.is_running) {
     turn_.now = context_.env.now();
-    clients_.on_read(request);
+    reads_.on_read(request);
     context_.inbox.wake();
   } else {
     context_.inbox.post(std::move(request));
@@ -66,7 +45,6 @@ Instant RaftDriver::work() {
   assert_on_loop();
   turn_.is_running = true;
   context_.inbox.take(tasks_);
-  context_.inbox.remove_command_bytes(std::exchange(direct_bytes_, 0));
   turn_.now = context_.env.now();  // not earlier than any event in the tasks
   for (DriverTask& task : tasks_) {
     run_task(task);
@@ -77,6 +55,9 @@ Instant RaftDriver::work() {
   }
   if (retries_.due_at() <= turn_.now) {
     retry_waiting();
+  }
+  if (commands_.next_check() <= turn_.now) {
+    commands_.check_queues();
   }
   groups_.run_due_timers();
   const Instant next_loss = peers_.find_lost_peers(turn_.now);
@@ -90,15 +71,13 @@ Instant RaftDriver::work() {
   turn_.is_running = false;
   const Instant next_release = groups_.release_memory_when_idle();
   return std::min({groups_.next_timer(), forwarder_.deadline(), retries_.due_at(),
-                   state_.stop_deadline(), next_loss, next_repair, next_release});
+                   commands_.next_check(), state_.stop_deadline(), next_loss, next_repair,
+                   next_release});
 }
 
 void RaftDriver::run_task(DriverTask& task) {
-  if (const auto* proposal = std::get_if<ProposeTask>(&task)) {
-    context_.inbox.remove_command_bytes(proposal->payload.size());
-  }
-  std::visit(Overloaded{[&](ProposeTask& it) { clients_.on_propose(it); },
-                        [&](ReadTask& it) { clients_.on_read(it); },
+  std::visit(Overloaded{[&](CommandBatch& it) { commands_.on_commands(it); },
+                        [&](ReadTask& it) { reads_.on_read(it); },
                         [&](PeerRequestTask& it) { forwarder_.on_request_task(it); },
                         [&](PeerResponseTask& it) { forwarder_.on_response_task(it); },
                         [&](CallFunction& it) { it.function(); },
@@ -120,9 +99,7 @@ void RaftDriver::run_task(DriverTask& task) {
                         [&](CorruptSnapshotFound& it) { repairs_.on_corrupt_snapshot_found(it); },
                         [&](RepairCompleted& it) { repairs_.on_repair_completed(it); },
                         [&](AnswerMissingEntry& it) { repairs_.on_answer_missing_entry(it); },
-                        [&](SendToPeer& it) {
-                          context_.peers.send(it.to, it.channel, std::move(it.body));
-                        },
+                        [&](SendToPeer& it) { context_.peers.send(it.to, it.channel, it.body); },
                         [&](RemoveGroupTask& it) { lifecycle_.on_remove_group(it); },
                         [&](SetCommandTimer& it) { on_set_command_timer(it); },
                         [&](StopDriver& it) { on_stop_driver(it); }},
@@ -140,7 +117,7 @@ void RaftDriver::run_scheduled_replicas() {
     const Index before = replica.configuration_index();
     const bool poisoned = replica.poisoned();
     const NodeId leader = replica.leader();
-    replica.turn(turn_);
+    replica.turn(turn_, [this, &replica] { commands_.submit(replica); });
     if (replica.leader() != leader) {
       forwarder_.on_leader_change(replica.id(), replica.leader());
       retries_.expedite();
@@ -162,12 +139,12 @@ void RaftDriver::run_scheduled_replicas() {
 }
 
 // Sends the results of the turn. Messages go first, because the disk and the state machines take
-// longer. Responses to forwarded proposals go before the messages on the same channel: a member
-// must know the position of its entry before it receives the entry.
+// longer. Responses to forwarded commands go before the messages on the same channel: a member
+// must know the positions of its entries before it receives the entries.
 void RaftDriver::send_output() {
   forwarder_.send_command_responses();
-  turn_.outbox.flush([this](NodeId to, Channel channel, Bytes body) {
-    return context_.peers.send(to, channel, std::move(body));
+  turn_.outbox.flush([this](NodeId to, Channel channel, FrameBody body) {
+    return context_.peers.send(to, channel, body);
   });
   context_.workers.post_all(turn_);
 }
@@ -266,6 +243,7 @@ void RaftDriver::received(NodeId from, const Bytes& body) {
                    [&](LogEndRequest& it) { repairs_.on_log_end_request(from, it); },
                    [&](LeaderLogEnd& it) { repairs_.on_leader_log_end(it); },
                    [&](VersionReport& it) { peers_.on_version_report(from, it); },
+                   [&](ForwardedCommands& it) { commands_.on_forwarded_commands(from, it); },
                    [&](PeerRequest& it) { forwarder_.on_peer_request(from, it); },
                    [&](PeerResponse& it) { forwarder_.on_peer_response(from, it); }},
         received);
@@ -299,11 +277,6 @@ void RaftDriver::on_group_message(NodeId from, GroupMessage& received) {
     std::ranges::for_each(append->entries, remove_command);
     received.entries = {};
   }
-  if (std::holds_alternative<VoteAnswer>(received.message.body)) {
-    // If this vote elects this node, the waiting commands share the first write and the first
-    // messages of its term. This saves a sync and a round trip.
-    retries_.expedite();
-  }
   if (std::holds_alternative<StaleTerm>(received.message.body)) {
     // The peer may have rejected a snapshot that this node offered in an earlier term. The disk
     // reader must not wait until the peer has installed that snapshot.
@@ -311,7 +284,7 @@ void RaftDriver::on_group_message(NodeId from, GroupMessage& received) {
   }
   if (!state_.is_stopped()) {
     replica->set_applied_by(from, received.sender.applied);
-    replica->add_event(Received{std::move(received.message)}, {}, {}, std::move(received.entries));
+    replica->add_event(Received{std::move(received.message)}, {}, std::move(received.entries));
     groups_.schedule(*replica);
   }
 }
@@ -373,6 +346,7 @@ void RaftDriver::on_messages_lost(NodeId peer) {
   assert_on_loop();
   context_.workers.interrupt_transfers(peer);
   forwarder_.on_connection_lost(peer);
+  commands_.on_connection_lost(peer);
   peers_.on_messages_lost(peer);
 }
 
@@ -417,6 +391,7 @@ void RaftDriver::stop_all(const std::string& why) {
     return;
   }
   state_.set_stopped();
+  commands_.check_queues();  // refuses the commands, because this node is stopping
   for (Replica* replica : groups_.all()) {
     groups_.add_event(*replica, Stop{});
   }

@@ -13,9 +13,10 @@
 //     RepairCoordinator   the groups with corrupt entries or snapshots
 //     RequestGate         whether a group accepts requests
 //     GroupLifecycle      the groups that are being created or removed
-//     RetryQueue          the requests that wait for a leader
+//     RetryQueue          the reads and requests that wait for a leader
 //     RequestForwarder    the requests between members
-//     ClientRequests      proposals and reads
+//     CommandRouter       the commands on their way to the leader
+//     ReadRequests        reads
 //     AdminRequests       membership changes, transfers, snapshots and statuses
 //     LogBudget           the snapshots and flushes that keep the log within its budget
 #pragma once
@@ -27,13 +28,14 @@
 
 #include "base/assert.h"
 #include "runtime/driver/admin_requests.h"
-#include "runtime/driver/client_requests.h"
+#include "runtime/driver/command_router.h"
 #include "runtime/driver/driver_context.h"
 #include "runtime/driver/driver_state.h"
 #include "runtime/driver/group_lifecycle.h"
 #include "runtime/driver/group_table.h"
 #include "runtime/driver/log_budget.h"
 #include "runtime/driver/peer_tracker.h"
+#include "runtime/driver/read_requests.h"
 #include "runtime/driver/repair_coordinator.h"
 #include "runtime/driver/request_forwarder.h"
 #include "runtime/driver/request_gate.h"
@@ -49,10 +51,9 @@ class RaftDriver final : public PeerTransportEvents {
 
   // ---- Thread-safe
 
-  // Accepts a proposal or a read, and calls its callback later, but never within this call. A
-  // request from the event loop bypasses the mailbox, unless a turn is running. If too many
-  // requests wait, returns false and does not change the request.
-  bool accept(ProposeTask& request, bool is_on_event_loop);
+  // Accepts a read, and calls its callback later, but never within this call. A read from the event
+  // loop bypasses the mailbox, unless a turn is running. If too many requests wait, returns false
+  // and does not change the request.
   bool accept(ReadTask& request, bool is_on_event_loop);
 
   // ---- Only on the event loop
@@ -81,7 +82,6 @@ class RaftDriver final : public PeerTransportEvents {
 
  private:
   void assert_on_loop() const { QUORATE_ASSERT(context_.env.is_on_loop()); }
-  [[nodiscard]] bool is_overloaded() const;
 
   void run_task(DriverTask& task);
   void retry_waiting();
@@ -115,11 +115,11 @@ class RaftDriver final : public PeerTransportEvents {
   GroupLifecycle lifecycle_{context_, turn_, state_, groups_, peers_, repairs_, gate_};
   RetryQueue retries_{context_, turn_};
   RequestForwarder forwarder_;
-  ClientRequests clients_{context_, turn_, groups_, gate_, retries_, forwarder_};
+  CommandRouter commands_{context_, turn_, groups_, gate_, forwarder_};
+  ReadRequests reads_{context_, turn_, groups_, gate_, retries_};
   AdminRequests admin_{context_, turn_, groups_, gate_};
   LogBudget log_budget_{context_, turn_, groups_, gate_};
 
-  std::uint64_t direct_bytes_ = 0;     // of the commands that have bypassed the mailbox
   std::vector<DriverTask> tasks_;      // reused for each turn
   std::vector<PeerMessage> received_;  // reused for each frame
 };

@@ -10,18 +10,15 @@ using ::testing::ElementsAre;
 using RaftDriverTest = DriverFixture;
 
 TEST_F(RaftDriverTest, WaitingCommandsCountAgainstTheLimitUntilAStopRefusesThem) {
-  context_.limits.max_command_bytes = 6;
+  limits_.max_command_bytes = 6;
   RaftDriver driver{context_, 0};
   inbox_.post(AddReplica{make_replica(kOne)});
+  EXPECT_TRUE(post_command("put", record()));
   driver.work();
-  for (const bool is_on_event_loop : {true, false}) {
-    ProposeTask task = proposal();
-    EXPECT_TRUE(driver.accept(task, is_on_event_loop));
-    EXPECT_EQ(inbox_.size(), is_on_event_loop ? 0U : 1U);
-    driver.work();
-  }
-  ProposeTask third = proposal();
-  EXPECT_FALSE(driver.accept(third, true));
+  EXPECT_TRUE(post_command("put", record()));
+  EXPECT_FALSE(post_command("put", record()));
+  driver.work();
+  EXPECT_FALSE(post_command("put", record()));
 
   bool has_stopped = false;
   inbox_.post(StopDriver{[&] { has_stopped = true; }});

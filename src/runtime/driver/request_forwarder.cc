@@ -5,13 +5,6 @@
 #include "raft/text_of.h"
 
 namespace quorate {
-namespace {
-
-bool is_command(const PeerRequest& request) {
-  return request.kind == kAppendCommand || request.kind == kAppendTimedCommand;
-}
-
-}  // namespace
 
 // The peer may not notice that a response is lost, and would then wait until its deadline. For
 // example, after a power failure of its host, it sends requests on a new connection, while this
@@ -57,8 +50,8 @@ void RequestForwarder::on_request_task(PeerRequestTask& task) {
                });
 }
 
-// Commands use the channel of the log. All other requests are small, and must not wait behind
-// entries for a member that is catching up.
+// Sends a request once. Requests are small, and must not wait behind entries for a member that is
+// catching up.
 void RequestForwarder::send_request(NodeId to, PeerRequest request, Instant deadline,
                                     bool repeatable, Done done) {
   request.number = sent_.add(to, request.group, deadline, repeatable, std::move(done));
@@ -67,12 +60,23 @@ void RequestForwarder::send_request(NodeId to, PeerRequest request, Instant dead
     return;
   }
   const Bytes body = encode(request);
-  const bool is_urgent = !is_command(request);
-  if (!(is_urgent && context_.peers.send(to, Channel::kControl, body)) &&
+  if (!context_.peers.send(to, Channel::kControl, body) &&
       !context_.peers.send(to, Channel::kLog, body)) {
     sent_.end(to, request.number,
               refused(Refusal::kNotReady, raft::text_of(to) + " is not connected"));
   }
+}
+
+// Commands use only the channel of the log, so that they arrive in order.
+bool RequestForwarder::send_commands(NodeId leader, ForwardedCommands message, Instant deadline,
+                                     Done done) {
+  const GroupId group = message.group;
+  message.number = sent_.next_number();
+  if (!context_.peers.send(leader, Channel::kLog, encode(std::move(message)))) {
+    return false;
+  }
+  sent_.add(leader, group, deadline, /*repeatable=*/false, std::move(done));
+  return true;
 }
 
 void RequestForwarder::on_peer_response(NodeId from, PeerResponse& response) {
@@ -90,20 +94,6 @@ void RequestForwarder::on_peer_request(NodeId from, PeerRequest& request) {
     context_.inbox.post(PeerResponseTask{from, number, std::move(outcome),
                                          context_.env.now() + kResponseLifetime, kind});
   };
-  if (is_command(request)) {
-    // A leader with a full disk appends the command, too, because the other members can commit it.
-    if (auto refusal = gate_.rejection_for(request.group)) {
-      respond(std::move(*refusal));
-      return;
-    }
-    Replica& replica = *groups_.find(request.group);
-    replica.add_request({.event = Propose{{}, std::move(request.body), from},
-                         .forwarded_by = {from, request.number},
-                         .is_timed = request.kind == kAppendTimedCommand,
-                         .min_version = request.min_version});
-    groups_.schedule(replica);
-    return;
-  }
   const auto handler = handlers_.find(request.kind);
   if (handler != handlers_.end()) {
     handler->second(from, request.body, respond);

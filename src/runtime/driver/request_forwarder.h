@@ -1,6 +1,6 @@
-// RequestForwarder: carries out the requests between members (peer_requests.h), including forwarded
-// commands. It sends the requests of this node and matches their responses. It passes the requests
-// of other nodes to their handlers, and sends the responses.
+// RequestForwarder: carries out the requests between members (peer_requests.h). It sends the
+// requests of this node and matches their responses. It passes the requests of other nodes to their
+// handlers, and sends the responses.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +9,6 @@
 #include "runtime/driver/driver_context.h"
 #include "runtime/driver/driver_state.h"
 #include "runtime/driver/group_table.h"
-#include "runtime/driver/request_gate.h"
 #include "runtime/driver/retry_queue.h"
 #include "runtime/peers/peer_requests.h"
 
@@ -22,21 +21,14 @@ inline bool is_temporary_there(const Outcome& outcome) {
          !is_final_refusal(outcome);
 }
 
-// Returns the outcome of a request whose deadline has passed while it waited for a leader.
-inline Outcome no_leader() {
-  return refused(Refusal::kNotLeader, "no leader has accepted the request in time");
-}
-
 class RequestForwarder {
  public:
   RequestForwarder(const DriverContext& context, DriverTurn& turn, const DriverState& state,
-                   GroupTable& groups, const RequestGate& gate, RetryQueue& retries,
-                   std::uint64_t first_request_number)
+                   GroupTable& groups, RetryQueue& retries, std::uint64_t first_request_number)
       : context_(context),
         turn_(turn),
         state_(state),
         groups_(groups),
-        gate_(gate),
         retries_(retries),
         sent_(first_request_number) {}
 
@@ -46,8 +38,9 @@ class RequestForwarder {
   // ---- Requests of this node
 
   void on_request_task(PeerRequestTask& task);
-  // Sends a request once. `done` receives the response, or the reason why there is none.
-  void send_request(NodeId to, PeerRequest request, Instant deadline, bool repeatable, Done done);
+  // Sends commands once. `done` receives the response, or the reason why there is none. If the
+  // connection cannot take the commands now, returns false, and does not call `done`.
+  bool send_commands(NodeId leader, ForwardedCommands message, Instant deadline, Done done);
   void on_peer_response(NodeId from, PeerResponse& response);
   // SentRequests describes these functions.
   void on_leader_change(GroupId group, NodeId leader) { sent_.on_leader_change(group, leader); }
@@ -65,13 +58,13 @@ class RequestForwarder {
   void send_command_responses();
 
  private:
+  void send_request(NodeId to, PeerRequest request, Instant deadline, bool repeatable, Done done);
   bool respond_on(Channel channel, const PeerResponseTask& response);
 
   const DriverContext& context_;
   DriverTurn& turn_;
   const DriverState& state_;
   GroupTable& groups_;
-  const RequestGate& gate_;
   RetryQueue& retries_;
 
   SentRequests sent_;

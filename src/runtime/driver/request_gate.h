@@ -10,6 +10,12 @@
 
 namespace quorate {
 
+// Returns the refusal for a request that would wait for a leader in vain.
+inline Outcome removed_from(GroupId group) {
+  return refused(Refusal::kNotLeader,
+                 "this node was removed from " + describe(group) + "; ask another node");
+}
+
 class RequestGate {
  public:
   RequestGate(const DriverState& state, const GroupTable& groups, const RepairCoordinator& repairs)
@@ -33,6 +39,13 @@ class RequestGate {
       return refused(Refusal::kBusy, state_.disk_problem());
     }
     return std::nullopt;
+  }
+
+  // Returns the refusal for a command or a read at a witness.
+  [[nodiscard]] Outcome witness_rejection_for(GroupId group) const {
+    const Replica* replica = groups_.find(group);
+    return refused(Refusal::kNotLeader, "this node is a witness, and has no state machine",
+                   replica != nullptr ? replica->leader() : kNoNode);
   }
 
   // Returns the refusal for a group that is not running on this node.

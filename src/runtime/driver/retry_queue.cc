@@ -5,7 +5,6 @@
 #include <cstddef>
 #include <iterator>
 #include <utility>
-#include <variant>
 
 namespace quorate {
 namespace {
@@ -23,9 +22,6 @@ constexpr Duration kBetweenTurns = std::chrono::milliseconds{1};
 void RetryQueue::add(DriverTask task) {
   if (waiting_.empty()) {
     retry_at_ = turn_.now + kBetweenRepeats;
-  }
-  if (const auto* proposal = std::get_if<ProposeTask>(&task)) {
-    context_.inbox.add_command_bytes(proposal->payload.size());
   }
   waiting_.push_back(std::move(task));
   if (!turn_.is_running) {

@@ -1,5 +1,5 @@
-// RetryQueue: holds the requests that wait for a leader, and the responses that wait for a
-// connection, until the Raft driver tries them again.
+// RetryQueue: holds the reads and the requests to other members that wait for a leader, and the
+// responses that wait for a connection, until the Raft driver tries them again.
 #pragma once
 
 #include <vector>
@@ -13,7 +13,6 @@ class RetryQueue {
   RetryQueue(const DriverContext& context, const DriverTurn& turn)
       : context_(context), turn_(turn) {}
 
-  // Adds a task. A command counts against the limit of the inbox until the driver runs it again.
   void add(DriverTask task);
   // Makes the waiting tasks due, because a leader may accept them now.
   void expedite() { retry_at_ = turn_.now; }

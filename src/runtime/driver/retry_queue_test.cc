@@ -12,11 +12,10 @@ using RetryQueueTest = DriverFixture;
 
 TEST_F(RetryQueueTest, TheFirstTaskSetsTheTimeAndANewLeaderShortensIt) {
   EXPECT_EQ(retries_.due_at(), kNever);
-  retries_.add(proposal());
+  retries_.add(StatusTask{});
   turn_.now += 10ms;
-  retries_.add(proposal());
+  retries_.add(StatusTask{});
   EXPECT_EQ(retries_.due_at(), turn_.now + 15ms);
-  EXPECT_EQ(inbox_.command_bytes(), 6U);
   retries_.expedite();
   EXPECT_EQ(retries_.due_at(), turn_.now);
 }

@@ -11,6 +11,13 @@
 
 namespace quorate {
 
+// Limits the memory that a frame with many empty commands can occupy.
+template <>
+struct wire::ListLimits<Bytes> {
+  static constexpr std::size_t kMinSize = 1;
+  static constexpr std::size_t kMaxCount = ForwardedCommands::kMaxCommands;
+};
+
 constexpr std::uint8_t last_of(EntryMissing::Why) {
   return static_cast<std::uint8_t>(EntryMissing::Why::kCompacted);
 }
@@ -107,7 +114,19 @@ static void layout(auto& io, Is<PeerRequest> auto& v) {
   io("kind", v.kind);
   io("group", v.group);
   io("body", v.body);
+}
+static void layout(auto& io, Is<ForwardedCommands> auto& v) {
+  io("number", v.number);
+  io("group", v.group);
+  io("term", v.term);
+  io("is_timed", v.is_timed);
   io("min_version", v.min_version);
+  io("commands", v.commands);
+  if constexpr (requires { io.fail(""); }) {
+    if (v.commands.empty() || v.term == Term{}) {
+      io.fail("the commands or their term are missing");
+    }
+  }
 }
 static void layout(auto& io, Is<VersionReport::OfGroup> auto& v) {
   io("group", v.group);
@@ -125,6 +144,8 @@ static void layout(auto& io, Is<PeerResponse> auto& v) {
 namespace {
 
 constexpr std::uint8_t kGroupMessages = 1;
+// Entries up to this size are copied into a frame, which is cheaper than a part of their own.
+constexpr std::size_t kMaxCopiedEntries = 4096;
 
 bool has_entries(const Message& message) {
   const auto* append = std::get_if<Append>(&message.body);
@@ -220,7 +241,7 @@ void FrameBodyBuilder::add(GroupId group, const Message& message, const Bytes& e
                            const SenderState& sender) {
   QUORATE_ASSERT(has_entries(message) != entries.empty());
   wire::Writer writer{text_};
-  if (text_.empty()) {
+  if (empty()) {
     writer.byte(kGroupMessages);
   }
   writer.number(group.value());
@@ -228,26 +249,30 @@ void FrameBodyBuilder::add(GroupId group, const Message& message, const Bytes& e
   writer.number(sender.applied ? sender.applied->value() + 1 : 0);
   writer.number(raft::head_size(message) + entries.size());
   raft::encode_head(message, text_);
-  if (!entries.empty()) {
-    inserted_.push_back({text_.size(), entries});
-    entries_size_ += entries.size();
+  if (entries.size() <= kMaxCopiedEntries) {
+    text_ += entries.text();
+  } else {
+    end_text();
+    add_part(entries);
   }
 }
 
-Bytes FrameBodyBuilder::take() {
-  BytesBuilder body{size()};
-  const std::string_view text{text_};
-  std::size_t done = 0;
-  for (const InsertedEntries& inserted : inserted_) {
-    body.append(text.substr(done, inserted.at - done));
-    body.append(inserted.entries.text());
-    done = inserted.at;
+void FrameBodyBuilder::add_part(Bytes part) {
+  parts_size_ += part.size();
+  parts_.push_back(std::move(part));
+}
+
+void FrameBodyBuilder::end_text() {
+  if (!text_.empty()) {
+    add_part(Bytes::copy_of(text_));
+    text_.clear();
   }
-  body.append(text.substr(done));
-  text_.clear();
-  inserted_.clear();
-  entries_size_ = 0;
-  return body.finish();
+}
+
+std::vector<Bytes> FrameBodyBuilder::take() {
+  end_text();
+  parts_size_ = 0;
+  return std::exchange(parts_, {});
 }
 
 // ---- Outbox
@@ -277,8 +302,8 @@ void Outbox::flush(const Send& send) {
     if (!peer.control.empty()) {
       send(peer.to, Channel::kControl, peer.control.take());
     }
-    for (Bytes& body : peer.full) {
-      send(peer.to, Channel::kLog, std::move(body));
+    for (const std::vector<Bytes>& body : peer.full) {
+      send(peer.to, Channel::kLog, body);
     }
     peer.full.clear();
     if (!peer.log.empty()) {

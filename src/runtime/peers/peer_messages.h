@@ -11,11 +11,13 @@
 //     7 entry      group entry                          the entry that `ask` requested
 //     8 no-entry   group index term why last-term       the sender cannot send this entry
 //     9 ask-offer  group index term                     requests a snapshot up to this index
-//    10 request    number kind group bytes version      a request to a member (peer_requests.h)
+//    10 request    number kind group bytes              a request to a member (peer_requests.h)
 //    11 ask-end    group term                           requests the end of the leader's log
 //    12 end        group term index                     the end of the log of this term's leader
-//    13 response   number outcome                       the response to `request`
+//    13 response   number outcome                       the response to `request` or `commands`
 //    14 versions   count (group version)... reply       versions of the sender's state machines
+//    15 commands   number group term timed version      commands for the leader of this term
+//                  count bytes...
 //
 // The type is one byte, and numbers are varints. Messages and entries are encoded as in
 // quorate/raft/codec.h. Unknown types are skipped, so that newer versions can add types. `sender`
@@ -37,10 +39,12 @@
 #include "quorate/types.h"
 #include "raft/using_raft.h"
 #include "transport/channel_kind.h"
+#include "transport/frame_body.h"
 
 namespace quorate {
 
 using net::Channel;
+using net::FrameBody;
 
 // Identifies a snapshot of a group by the last entry that it covers.
 struct SnapshotName {
@@ -111,7 +115,18 @@ struct PeerRequest {
   std::uint64_t kind = 0;
   GroupId group;
   Bytes body;
-  std::uint32_t min_version = 0;  // of a command
+};
+// Commands that a member forwards to the leader of `term` (command_router.h). If the leader appends
+// any, its PeerResponse has the position of the first one, and their number as the result.
+struct ForwardedCommands {
+  static constexpr std::size_t kMaxCommands = 65536;
+
+  std::uint64_t number = 0;  // the response contains the same number
+  GroupId group;
+  Term term;
+  bool is_timed = false;          // RequestConditions::is_timed
+  std::uint32_t min_version = 0;  // RequestConditions::min_version
+  std::vector<Bytes> commands;    // at least one
 };
 struct PeerResponse {
   std::uint64_t number = 0;
@@ -141,7 +156,7 @@ struct GroupMessage {
 using PeerMessage =
     std::variant<GroupMessage, SnapshotOffer, SnapshotPieceRequest, SnapshotPiece, SnapshotGone,
                  LostEntryRequest, EntryFound, EntryMissing, SnapshotOfferRequest, PeerRequest,
-                 LogEndRequest, LeaderLogEnd, PeerResponse, VersionReport>;
+                 LogEndRequest, LeaderLogEnd, PeerResponse, VersionReport, ForwardedCommands>;
 
 // Collects messages of many groups for one frame.
 class FrameBodyBuilder {
@@ -150,20 +165,18 @@ class FrameBodyBuilder {
   // Adds a message whose entries are already encoded (quorate/raft/codec.h).
   void add(GroupId group, const Message& message, const Bytes& entries,
            const SenderState& sender = {});
-  [[nodiscard]] bool empty() const { return text_.empty(); }
-  [[nodiscard]] std::size_t size() const { return text_.size() + entries_size_; }
-  // Returns the body of the frame. The builder is then empty.
-  Bytes take();
+  [[nodiscard]] bool empty() const { return size() == 0; }
+  [[nodiscard]] std::size_t size() const { return parts_size_ + text_.size(); }
+  // Returns the parts of the frame's body. The builder is then empty.
+  std::vector<Bytes> take();
 
  private:
-  struct InsertedEntries {
-    std::size_t at = 0;  // the offset in text_ at which the entries belong
-    Bytes entries;
-  };
+  void add_part(Bytes part);
+  void end_text();
 
-  std::string text_;  // everything except the entries
-  std::vector<InsertedEntries> inserted_;
-  std::size_t entries_size_ = 0;
+  std::vector<Bytes> parts_;
+  std::size_t parts_size_ = 0;
+  std::string text_;  // follows the parts
 };
 
 // Outbox: collects the messages of one turn. Each peer receives one frame on each channel, however
@@ -172,7 +185,7 @@ class FrameBodyBuilder {
 class Outbox {
  public:
   // Sends a frame body, and returns false if it was dropped (peer_transport.h).
-  using Send = std::function<bool(NodeId to, Channel channel, Bytes body)>;
+  using Send = std::function<bool(NodeId to, Channel channel, FrameBody body)>;
 
   // `entries` contains the encoded entries of the message (quorate/raft/codec.h).
   void add(GroupId group, const Message& message, const Bytes& entries,
@@ -187,7 +200,7 @@ class Outbox {
     NodeId to;
     FrameBodyBuilder control;
     FrameBodyBuilder log;
-    std::vector<Bytes> full;  // finished bodies for the channel of the log
+    std::vector<std::vector<Bytes>> full;  // finished bodies for the channel of the log
   };
 
   PeerOutbox& outbox_of(NodeId to);

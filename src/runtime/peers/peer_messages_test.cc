@@ -54,7 +54,7 @@ TEST(PeerMessagesTest, MessagesOfManyGroupsAreDecodedInOrder) {
   FrameBodyBuilder bundle;
   bundle.add(GroupId{1}, heartbeat(2, 7));
   bundle.add(GroupId{900}, append(2, 40));
-  const auto received = decode_all(bundle.take());
+  const auto received = decode_all(FrameBody{bundle.take()}.joined());
   ASSERT_THAT(received, SizeIs(2));
   EXPECT_EQ(std::get<GroupMessage>(received[0]).group, GroupId{1});
   EXPECT_EQ(std::get<GroupMessage>(received[0]).message, heartbeat(2, 7));
@@ -67,7 +67,7 @@ TEST(PeerMessagesTest, AnAppendIsDecodedTogetherWithItsEncodedEntries) {
   bundle.add(GroupId{1}, append(2, 100'000));
   bundle.add(GroupId{2}, append(2, 16));  // small payloads are copied to memory of their own
   bundle.add(GroupId{3}, heartbeat(2, 1), {.origin = 77, .applied = Index{}});
-  const Bytes body = bundle.take();
+  const Bytes body = FrameBody{bundle.take()}.joined();
   FrameBodyBuilder again;
   for (const PeerMessage& received : decode_all(body)) {
     const auto& [group, message, entries, sender] = std::get<GroupMessage>(received);
@@ -76,7 +76,29 @@ TEST(PeerMessagesTest, AnAppendIsDecodedTogetherWithItsEncodedEntries) {
     again.add(group, message, entries, sender);
   }
   EXPECT_EQ(again.size(), body.size());
-  EXPECT_EQ(again.take(), body);
+  EXPECT_EQ(FrameBody{again.take()}.joined(), body);
+}
+
+TEST(PeerMessagesTest, AFrameRefersToLargeEntriesInsteadOfCopyingThem) {
+  const Bytes entries = entries_of(100'000);
+  FrameBodyBuilder bundle;
+  bundle.add(kGroup, append(2, 100'000), entries);
+  bundle.add(kGroup, append(2, 16), entries_of(16));
+  const std::vector<Bytes> parts = bundle.take();
+  ASSERT_THAT(parts, SizeIs(3));
+  EXPECT_EQ(parts[1].span().data(), entries.span().data());
+}
+
+TEST(PeerMessagesTest, ForwardedCommandsAreDecodedAsTheyWereEncoded) {
+  ForwardedCommands sent{7, kGroup, Term{3}, true, 2, {Bytes::copy_of("one"), Bytes{}}};
+  const auto received = one<ForwardedCommands>(encode(sent));
+  EXPECT_EQ(encode(received), encode(sent));
+  EXPECT_EQ(received.commands, sent.commands);
+  for (const std::size_t count : {std::size_t{0}, ForwardedCommands::kMaxCommands + 1}) {
+    sent.commands.resize(count);
+    std::vector<PeerMessage> messages;
+    EXPECT_FALSE(decode(encode(sent), messages).has_value()) << count;
+  }
 }
 
 // The log of a small group may keep its entries for a long time.
@@ -84,7 +106,7 @@ TEST(PeerMessagesTest, ASmallPayloadDoesNotKeepTheWholeFrameInMemory) {
   FrameBodyBuilder bundle;
   bundle.add(GroupId{1}, append(2, 100'000));
   bundle.add(GroupId{2}, append(2, 16));
-  const Bytes body = bundle.take();
+  const Bytes body = FrameBody{bundle.take()}.joined();
   const auto received = decode_all(body);
   const auto shares = [&](const PeerMessage& each) {
     const auto& message = std::get<GroupMessage>(each).message;
@@ -195,7 +217,7 @@ TEST(PeerMessagesTest, ATruncatedBodyIsRefusedOrContainsCompleteMessages) {
   bundle.add(kGroup, heartbeat(2, 7));
   const std::size_t first = bundle.size();
   bundle.add(kGroup, append(2, 40));
-  const Bytes whole = bundle.take();
+  const Bytes whole = FrameBody{bundle.take()}.joined();
   for (std::size_t size = 0; size < whole.size(); ++size) {
     std::vector<PeerMessage> received;
     const bool ok = decode(whole.part(0, size), received).has_value();
@@ -214,8 +236,8 @@ struct Sent {
 
 std::vector<Sent> flushed(Outbox& outbox) {
   std::vector<Sent> sent;
-  outbox.flush([&sent](NodeId to, Channel channel, const Bytes& body) {
-    sent.push_back({to, channel, decode_all(body).size()});
+  outbox.flush([&sent](NodeId to, Channel channel, FrameBody body) {
+    sent.push_back({to, channel, decode_all(body.joined()).size()});
     return true;
   });
   return sent;

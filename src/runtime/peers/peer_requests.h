@@ -17,8 +17,6 @@
 //     done      the response has arrived
 //     refused   the request had no effect
 //     unknown   the request was sent, and no response has arrived in time
-//
-// A proposal is forwarded as such a request. The leader responds with the position of the entry.
 #pragma once
 
 #include <cstdint>
@@ -41,12 +39,11 @@ namespace quorate {
 
 // The kinds of all requests of the library and the server.
 enum PeerRequestKind : std::uint64_t {
-  kAppendCommand = 0,  // appends the body to the log; the response has the position of the entry
+  kForwardedCommands = 0,  // has a message of its own (ForwardedCommands), and no handler
   kCompareHash = 1,
   kLeaseRequest = 2,
   kMemberChange = 3,
   kKeyHashRequest = 4,
-  kAppendTimedCommand = 5,  // like kAppendCommand, but the leader writes its time into the command
   kMemberReportRequest = 6,
   kMoveLeaderRequest = 7,
   kSpaceLimitRequest = 8,
@@ -165,6 +162,8 @@ class SentRequests {
   // Returns the number of the request, which the response repeats. `group` is the group whose
   // leader receives the request, or 0 if the request is for a certain member.
   std::uint64_t add(NodeId to, GroupId group, Instant deadline, bool repeatable, Done done);
+  // Returns the number that the next call of add() will return.
+  [[nodiscard]] std::uint64_t next_number() const { return last_ + 1; }
   // Ends the request with this number, if it is still waiting for a response from `from`.
   void end(NodeId from, std::uint64_t number, Outcome outcome);
   // These functions end repeatable requests as refused: those to the node `to`, or those to the

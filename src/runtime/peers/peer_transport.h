@@ -2,8 +2,9 @@
 // Tests and embedding programs can provide another one. All functions are called on the event loop,
 // in the turns of the Raft driver.
 //
-// Bodies that are sent to one node on one channel arrive in order, or not at all. Bodies on
-// different channels can overtake each other. It is safe to lose a body.
+// Bodies that are sent to one node on one channel arrive in order, or not at all, also if a
+// connection is replaced. The order of forwarded commands relies on this. Bodies on different
+// channels can overtake each other. It is safe to lose a body.
 #pragma once
 
 #include <memory>
@@ -64,7 +65,7 @@ class PeerTransport {
   // Sends the body as soon as possible. Returns false if the body was dropped, because the node
   // cannot be reached or too much data waits for it. A body can also be lost after the function has
   // returned true.
-  virtual bool send(NodeId to, Channel channel, Bytes body) = 0;
+  virtual bool send(NodeId to, Channel channel, FrameBody body) = 0;
   // Called at the beginning of each turn.
   virtual void begin_turn() {}
   // Called at the end of each turn, to send the queued bodies. Returns the time by which the next

@@ -130,7 +130,7 @@ Instant TcpPeerTransport::remove_retired_peers() {
 }
 
 // Drops a body that cannot be sent. Raft repeats the messages that matter.
-bool TcpPeerTransport::send(NodeId to, Channel channel, Bytes body) {
+bool TcpPeerTransport::send(NodeId to, Channel channel, FrameBody body) {
   if (transport_.send(to, channel, kMessagesFrame, body) != net::SendResult::kQueued) {
     return false;
   }

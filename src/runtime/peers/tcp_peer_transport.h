@@ -43,7 +43,7 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
   void set_addresses(NodeId node, const std::vector<env::Address>& addresses) override;
   void retire_peer(NodeId node) override;
   void advertise(const env::Address& address) override;
-  bool send(NodeId to, Channel channel, Bytes body) override;
+  bool send(NodeId to, Channel channel, FrameBody body) override;
   void begin_turn() override { transport_.begin_turn(); }
   Instant turn() override;
   [[nodiscard]] env::Address address() const override { return address_; }

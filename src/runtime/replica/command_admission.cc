@@ -7,12 +7,12 @@
 
 namespace quorate {
 
-std::optional<Refused> CommandAdmission::check(const Raft& raft, const ReplicaEvent& pending) {
-  if (pending.term != Term{}) {
+std::optional<Refused> CommandAdmission::check_term(const Raft& raft, Term term) {
+  if (term != Term{}) {
     const BasicStatus at = raft.basic_status();
-    if (at.role != Role::kLeader || at.term != pending.term) {
+    if (at.role != Role::kLeader || at.term != term) {
       return Refused{Refusal::kNotLeader, at.leader != at.id ? at.leader : kNoNode,
-                     "this node does not lead in term " + std::to_string(pending.term.value())};
+                     "this node does not lead in term " + std::to_string(term.value())};
     }
   }
   return std::nullopt;
@@ -32,13 +32,15 @@ std::optional<Refused> CommandAdmission::raise_version(const Raft& raft, std::ui
   if (!answer) {
     return Refused{Refusal::kNeedsUpgrade, {}, answer.error().message};
   }
-  std::optional<Refused> refusal = std::move(*answer);
-  if (!refusal) {
+  auto* refusal = std::get_if<Refused>(&*answer);
+  if (refusal == nullptr) {
     group_version_ = version;
-  } else if (refusal->why == Refusal::kChangePending) {
+    return std::nullopt;
+  }
+  if (refusal->why == Refusal::kChangePending) {
     refusal->why = Refusal::kNotReady;
   }
-  return refusal;
+  return std::move(*refusal);
 }
 
 }  // namespace quorate

@@ -6,24 +6,24 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <variant>
 
 #include "quorate/raft/raft.h"
 #include "runtime/common/members.h"
-#include "runtime/replica/driver_turn.h"
 #include "runtime/workers/machine_versions.h"
 
 namespace quorate {
 
 class CommandAdmission {
  public:
-  // Passes a configuration to the core. Returns the core's refusal, if any.
-  using AppendConfiguration = std::function<Result<std::optional<Refused>>(Configuration)>;
+  // Passes a configuration to the core, and returns the core's answer.
+  using AppendConfiguration = std::function<Result<std::variant<Appended, Refused>>(Configuration)>;
 
   CommandAdmission(NodeId self, std::uint32_t machine_version) : versions_(self, machine_version) {}
 
   void on_configuration(const Members& members) { group_version_ = members.version(); }
-  // Returns why the core must not receive this event, or nullopt.
-  [[nodiscard]] static std::optional<Refused> check(const Raft& raft, const ReplicaEvent& pending);
+  // Returns a refusal unless `term` is 0, or this member leads in this term.
+  [[nodiscard]] static std::optional<Refused> check_term(const Raft& raft, Term term);
   [[nodiscard]] std::uint32_t group_version() const { return group_version_; }
   // Appends a configuration with the version that a command needs. Each member receives it before
   // the command, so the command need not wait for its commit. Returns why the command must be

@@ -24,20 +24,12 @@ struct Completion {
   Instant deadline;
   bool needs_machine = true;  // false: a read that ends as soon as the core has confirmed it
 };
-// The member that has forwarded a command, and the number that the response must repeat.
-struct ForwardedBy {
-  NodeId peer = kNoNode;
-  std::uint64_t number = 0;
-};
 // An event for the core, with the arguments of Replica::add_event().
 struct ReplicaEvent {
   Event event;
   Completion completion{};
-  ForwardedBy forwarded_by{};
-  Bytes entries = {};             // the encoded entries of a received append
-  Term term = {};                 // RequestConditions::term
-  bool is_timed = false;          // RequestConditions::is_timed
-  std::uint32_t min_version = 0;  // RequestConditions::min_version
+  Bytes entries = {};  // the encoded entries of a received append
+  Term term = {};      // RequestConditions::term
 };
 
 // EventQueues: a queue of events for each group. All queues share one piece of memory, and are

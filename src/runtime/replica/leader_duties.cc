@@ -91,10 +91,9 @@ LeaderDuties::Request LeaderDuties::expire_command_timer(const Raft& raft, Drive
   if (at.role != Role::kLeader || !command_timer_->expire(turn.now, turn.wall_clock(), at.term)) {
     return std::nullopt;
   }
-  ReplicaEvent request =
-      own_request(Propose{{}, Bytes::copy_of(kTimeOnlyCommand)}, turn.now + kResponseLifetime);
-  request.is_timed = true;
-  return request;
+  const Bytes command = Bytes::copy_of(kTimeOnlyCommand);
+  write_timestamp(command, turn.wall_clock());
+  return own_request(Propose{{}, command}, turn.now + kResponseLifetime);
 }
 
 // Transfers the leadership, because the leader's heartbeats would otherwise keep the clients at a

@@ -21,6 +21,12 @@ bool needs_machine(const Event& event) {
          (received != nullptr && std::holds_alternative<TimeoutNow>(received->message.body));
 }
 
+// Returns whether the core must receive the waiting commands before this event.
+bool follows_commands(const Event& event) {
+  return std::holds_alternative<TransferLeadership>(event) ||
+         std::holds_alternative<ChangeMembership>(event);
+}
+
 // Returns the body of the message in this event, or null if the event has no message of this type.
 template <class Body>
 const Body* received_body(const Event& event) {
@@ -82,24 +88,51 @@ Replica::PendingWork& Replica::pending_work() {
   return *pending_work_;
 }
 
-// Waits until this member has applied the entry. After a change of leaders, this member may apply
-// the entry before it learns the position. The result of the command is then lost.
-void Replica::await(LogPosition position, Completion completion) {
-  if (end_reason_ != nullptr) {
-    completion.callback(unknown(*end_reason_, position), nullptr);
-    return;
+std::variant<Appended, Refused> Replica::append(std::span<const Bytes> commands,
+                                                const BatchKey& key, NodeId waiting_peer,
+                                                DriverTurn& turn) {
+  QUORATE_ASSERT(!commands.empty());
+  std::optional<Refused> refusal = admit(/*needs_machine=*/true, key.term);
+  if (!refusal && key.min_version > admission_.group_version()) {
+    refusal = admission_.raise_version(raft(), key.min_version, [&](Configuration target) {
+      return step_and_answer(ChangeMembership{{}, std::move(target)}, turn);
+    });
   }
-  if (position.index <= feed_.delivered() || core_.poisoned()) {
-    completion.callback(
-        unknown("this member may have applied the entry before it learned its position", position),
-        nullptr);
-    return;
+  if (refusal) {
+    return std::move(*refusal);
   }
-  pending_work().requests.proposals().wait(position, completion.deadline,
-                                           std::move(completion.callback));
+  if (key.is_timed && raft().basic_status().role == Role::kLeader) {
+    for (const Bytes& command : commands) {
+      write_timestamp(command, turn.wall_clock());
+    }
+  }
+  auto answer =
+      step_and_answer(Propose{{}, commands.front(), waiting_peer, commands.subspan(1)}, turn);
+  if (!answer) {
+    return Refused{Refusal::kInvalid, {}, answer.error().message};
+  }
+  return std::move(*answer);
 }
 
-void Replica::turn(DriverTurn& turn) {
+// After a change of leaders, this member may apply a forwarded command before it learns its
+// position. The result of the command is then lost.
+void Replica::await(CommandBatch batch) {
+  if (end_reason_ != nullptr) {
+    batch.end(unknown(*end_reason_));
+    return;
+  }
+  const Index first = batch.position().index;
+  if (first <= feed_.delivered() || core_.poisoned()) {
+    const std::size_t missed = core_.poisoned() ? batch.size() : feed_.delivered() - first + 1;
+    batch.take_first(std::min(missed, batch.size()))
+        .end(unknown("this member may have applied the entry before it learned its position"));
+  }
+  if (!batch.empty()) {
+    pending_work().requests.proposals().wait(std::move(batch));
+  }
+}
+
+void Replica::turn(DriverTurn& turn, const std::function<void()>& submit_commands) {
   QUORATE_ASSERT(event_queues_ == &turn.event_queues);
   const bool due = wake_at_ <= turn.now;
   if (wake_at_ == Instant::min() && raft().basic_status().snapshot > Index{}) {  // the first turn
@@ -108,11 +141,18 @@ void Replica::turn(DriverTurn& turn) {
   WaitingRequests& requests = pending_work().requests;
   turn.output.clear();
   turn.encoded.clear();
-  turn.event_queues.each(std::exchange(events_, {}),
-                         [&](ReplicaEvent& pending) { step(pending, turn); });
+  turn.event_queues.each(std::exchange(events_, {}), [&](ReplicaEvent& pending) {
+    if (submit_commands && follows_commands(pending.event)) {
+      submit_commands();
+    }
+    step(pending, turn);
+  });
   if (due) {
     ReplicaEvent tick{Tick{}};
     step(tick, turn);
+  }
+  if (submit_commands) {
+    submit_commands();
   }
   const BasicStatus at = core_.raft().basic_status();
   requests.expire(at, turn.now);
@@ -158,22 +198,22 @@ void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
     on_write_durable(persisted->number, turn);
   } else if (std::holds_alternative<SnapshotTaken>(pending.event)) {
     snapshot_expires_at_ = turn.now + kSnapshotLifetime;
+  } else if (const auto* received = std::get_if<Received>(&pending.event);
+             received != nullptr && received->message.from == leader_) {
+    heard_from_leader_ = turn.now;
   }
   const auto* append = received_body<Append>(pending.event);
   if (append != nullptr && !pending.entries.empty()) {
     turn.encoded.set(append->entries, std::move(pending.entries));
   }
-  const bool request = pending.completion.callback || pending.forwarded_by.peer != kNoNode;
+  const bool request = pending.completion.callback != nullptr;
   const RequestId id = request ? assign_request_id(pending.event) : RequestId{};
-  if (auto refusal = admit(pending, id, turn)) {
+  if (auto refusal = admit(needs_machine(pending.event), pending.term)) {
     if (request) {
       turn.output.answers.push_back({id, std::move(*refusal)});
     }
     handle_answers(pending, id, turn);
     return;
-  }
-  if (pending.is_timed) {
-    write_timestamp(std::get<Propose>(pending.event).payload, turn.wall_clock());
   }
   const bool is_change = std::holds_alternative<ChangeMembership>(pending.event);
   const bool is_heartbeat = received_body<Heartbeat>(pending.event) != nullptr;
@@ -200,38 +240,28 @@ void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
   }
 }
 
-// Prepares the group for an event. Returns why the core must not receive it, or nullopt.
-std::optional<Refused> Replica::admit(const ReplicaEvent& pending, RequestId id, DriverTurn& turn) {
-  if (end_reason_ != nullptr && needs_machine(pending.event)) {
+// Returns why the core must not receive an event, or nullopt. `term` is RequestConditions::term.
+std::optional<Refused> Replica::admit(bool needs_machine, Term term) const {
+  if (end_reason_ != nullptr && needs_machine) {
     return Refused{Refusal::kShutDown, {}, *end_reason_};
   }
-  if (auto refusal = CommandAdmission::check(raft(), pending)) {
-    return refusal;
-  }
-  if (pending.min_version <= admission_.group_version()) {
-    return std::nullopt;
-  }
-  return admission_.raise_version(raft(), pending.min_version, [&](Configuration target) {
-    return append_configuration(std::move(target), id, turn);
-  });
+  return CommandAdmission::check_term(raft(), term);
 }
 
-// Passes a configuration to the core, and returns the core's refusal, if any. Removes the answer
-// from the output, so that `id` can be used again.
-Result<std::optional<Refused>> Replica::append_configuration(Configuration target, RequestId id,
-                                                             DriverTurn& turn) {
-  if (const auto stepped = step_core(ChangeMembership{id, std::move(target)}, turn); !stepped) {
-    return stepped.error();
-  }
+// Passes commands or a configuration to the core, which answers these requests at once. Removes the
+// answer from the output, and returns it.
+Result<std::variant<Appended, Refused>> Replica::step_and_answer(Event event, DriverTurn& turn) {
+  const RequestId id = assign_request_id(event);
+  QUORATE_RETURN_IF_ERROR(step_core(std::move(event), turn));
   auto& answers = turn.output.answers;
-  const auto answer = std::ranges::find(answers, id, &Answer::id);
-  QUORATE_ASSERT(answer != answers.end());
-  std::optional<Refused> refusal;
-  if (auto* found = std::get_if<Refused>(&answer->outcome)) {
-    refusal = std::move(*found);
+  const auto found = std::ranges::find(answers, id, &Answer::id);
+  QUORATE_ASSERT(found != answers.end());
+  auto outcome = std::move(found->outcome);
+  answers.erase(found);
+  if (auto* refusal = std::get_if<Refused>(&outcome)) {
+    return {std::move(*refusal)};
   }
-  answers.erase(answer);
-  return refusal;
+  return {std::get<Appended>(outcome)};
 }
 
 // Fences the replica if this node and the configuration disagree about whether it is a witness. The
@@ -359,6 +389,7 @@ void Replica::carry_out(DriverTurn& turn) {
     }
   }
   wake_at_ = std::min(output.wake_at, duties_.wake_at(raft()));
+  heard_from_leader_ = at.leader != leader_ ? turn.now : heard_from_leader_;
   leader_ = is_fenced_ ? kNoNode : at.leader;
   if (observer_ != nullptr) {
     reporter_.report(*observer_, id_, raft(), at, leader_, output.state_changes);

@@ -9,15 +9,18 @@
 // the write that it depends on is durable. Its parts own all other state:
 //
 //     events ---------+--> CommandAdmission --> core --+--> answers --> WaitingRequests
-//     LeaderDuties ---+                                +--> entries --> ApplierFeed
-//                                                      +--> status ---> StatusReporter
+//     commands -------+                                +--> entries --> ApplierFeed
+//     LeaderDuties ---+                                +--> status ---> StatusReporter
 #pragma once
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "base/assert.h"
@@ -67,10 +70,9 @@ class Replica {
   }
 
   // Adds an event, which the next turn() handles. If the event is a request, the caller passes
-  // `completion`, or `by` if another member has forwarded the request. Each request is completed
-  // exactly once. turn() sets its id.
-  void add_event(Event event, Completion completion = {}, ForwardedBy by = {}, Bytes entries = {}) {
-    event_queues_->add(events_, {std::move(event), std::move(completion), by, std::move(entries)});
+  // `completion`. Each request is completed exactly once. turn() sets its id.
+  void add_event(Event event, Completion completion = {}, Bytes entries = {}) {
+    event_queues_->add(events_, {std::move(event), std::move(completion), std::move(entries)});
   }
   void add_request(ReplicaEvent&& request) { event_queues_->add(events_, std::move(request)); }
   // Returns whether the sender of a message has started from the same data (Members::origin). If
@@ -91,11 +93,17 @@ class Replica {
   }
   // Sets the time at which the next timer of the state machine expires.
   void set_command_timer(std::optional<Timestamp> due) { duties_.set_command_timer(due); }
-  // Calls the completion when this member has applied the entry at `position`. The leader has
-  // appended this entry for a command that this member had forwarded.
-  void await(LogPosition position, Completion completion);
 
-  void turn(DriverTurn& turn);
+  // Runs a turn. Calls `submit_commands`, if it is set, after the events, and also before a
+  // transfer or a membership change, so that these requests do not overtake earlier commands.
+  void turn(DriverTurn& turn, const std::function<void()>& submit_commands = {});
+  // Passes commands to the core, and returns its answer. `waiting_peer` is the member that has
+  // forwarded them, or kNoNode. Requires: called by `submit_commands`; there is a command.
+  std::variant<Appended, Refused> append(std::span<const Bytes> commands, const BatchKey& key,
+                                         NodeId waiting_peer, DriverTurn& turn);
+  // Completes the commands when this member has applied their entries. Requires: the batch has a
+  // position.
+  void await(CommandBatch batch);
   // Completes all waiting requests with an unknown outcome.
   void abandon(const std::string& why);
   // Calls abandon(), and refuses all later commands and reads with the reason `why`. If the state
@@ -115,6 +123,8 @@ class Replica {
   [[nodiscard]] Instant wake_at() const;
   // Returns the known leader as of the last turn, or kNoNode.
   [[nodiscard]] NodeId leader() const { return leader_; }
+  // Returns when a message of the leader was last received.
+  [[nodiscard]] Instant heard_from_leader() const { return heard_from_leader_; }
   // Returns the members of the current configuration, with their addresses. Each call decodes them,
   // because calls are rare, and a copy would need memory in every group.
   [[nodiscard]] Members members() const { return Members::of(raft().configuration()); }
@@ -144,9 +154,8 @@ class Replica {
 
   void step(ReplicaEvent& pending, DriverTurn& turn);
   Result<void> step_core(Event&& event, DriverTurn& turn);
-  std::optional<Refused> admit(const ReplicaEvent& pending, RequestId id, DriverTurn& turn);
-  Result<std::optional<Refused>> append_configuration(Configuration target, RequestId id,
-                                                      DriverTurn& turn);
+  [[nodiscard]] std::optional<Refused> admit(bool needs_machine, Term term) const;
+  Result<std::variant<Appended, Refused>> step_and_answer(Event event, DriverTurn& turn);
   void check_own_role(Index leader_commit, DriverTurn& turn);
   bool on_other_origin(const Message& message, std::uint64_t origin);
   void fence(const std::string& why, DriverTurn& turn);
@@ -188,6 +197,7 @@ class Replica {
   Index configuration_index_;
   Index role_checked_at_;  // the last configuration that check_own_role() has checked
   NodeId leader_;
+  Instant heard_from_leader_ = Instant::min();
 };
 
 }  // namespace quorate

@@ -50,16 +50,11 @@ class OneMemberTest : public ::testing::Test {
       if (auto* query = std::get_if<RunQuery>(&task.what)) {
         query->callback(done_at({}), nullptr);
       } else if (auto* batch = std::get_if<ApplyBatch>(&task.what)) {
-        for (const PendingProposals::AppliedProposal& due : batch->due) {
-          due.callback(done_at(due.position), nullptr);
+        for (CommandBatch& due : batch->due) {
+          due.end(done_at({}));
         }
       }
     }
-  }
-
-  // Passes on a command that `peer` has forwarded in its request `number`.
-  void add_forwarded(NodeId peer, std::uint64_t number) {
-    replica_.add_event(Propose{{}, Bytes::copy_of("x"), peer}, {}, {peer, number});
   }
 
   Instant now_;
@@ -80,14 +75,24 @@ class ReplicaTest : public OneMemberTest {
     replica_.add_event(Received{Message{kLeading, kFollowing, kTerm, std::move(received)}});
     turn();
   }
+  // Waits for `count` commands that the leader has appended from the index 1 on.
+  void await(std::uint64_t term, std::size_t count = 1) {
+    const auto record = [this](const Outcome& outcome) { answers_.push_back(describe(outcome)); };
+    CommandBatch batch;
+    for (std::size_t i = 0; i < count; ++i) {
+      batch.add({}, {record, now_, now_ + seconds{5}});
+    }
+    batch.set_position({Index{1}, Term{term}});
+    replica_.await(std::move(batch));
+  }
 
   std::vector<std::string> answers_;
 };
 
 TEST_F(ReplicaTest, AMessageIsSentInTheTurnInWhichItsWriteBecomesDurable) {
   std::vector<PeerMessage> received;
-  const auto read = [&](NodeId, Channel, const Bytes& body) {
-    return decode(body, received).has_value();
+  const auto read = [&](NodeId, Channel, FrameBody body) {
+    return decode(body.joined(), received).has_value();
   };
   turn_.outbox.flush(read);
   EXPECT_THAT(received, IsEmpty());  // the first answer waits until the term is durable
@@ -109,7 +114,7 @@ TEST_F(ReplicaTest, OnlyTheNewestAnswersAreKeptWhileTheDiskHangs) {
   turn();
   std::vector<PeerMessage> received;
   turn_.outbox.flush(
-      [&](NodeId, Channel, const Bytes& body) { return decode(body, received).has_value(); });
+      [&](NodeId, Channel, FrameBody body) { return decode(body.joined(), received).has_value(); });
   ASSERT_THAT(received, SizeIs(AllOf(Gt(0), Lt(kProbes / 2))));
   EXPECT_EQ(std::get<AppendAccepted>(std::get<GroupMessage>(received.back()).message.body).round,
             Round{kProbes});
@@ -134,12 +139,6 @@ TEST_F(ReplicaTest, AReadIsRefusedAtItsDeadlineIfItsEntriesDoNotArrive) {
 
 // The leader has appended this member's proposal at index 1.
 TEST_F(ReplicaTest, AForwardedProposalIsDoneWhenThisMemberAppliesItsEntry) {
-  const auto await = [this](std::uint64_t term) {
-    replica_.await({Index{1}, Term{term}}, {[this](const Outcome& outcome, StateMachine*) {
-                                              answers_.push_back(describe(outcome));
-                                            },
-                                            now_ + seconds{5}});
-  };
   await(1);
   await(7);
   const Entry entry{kTerm, Index{1}, EntryKind::kCommand, Bytes::copy_of("x")};
@@ -149,29 +148,18 @@ TEST_F(ReplicaTest, AForwardedProposalIsDoneWhenThisMemberAppliesItsEntry) {
   turn();
   EXPECT_THAT(answers_, ElementsAre(StartsWith("failed at 1/7"), "done at 1/1"));
   answers_.clear();
-  await(1);
+  await(1, 2);
   EXPECT_THAT(answers_, ElementsAre(StartsWith("unknown at 1/1"))) << "it was applied before";
+  EXPECT_EQ(replica_.waiting(), 1U);
 }
 
 TEST_F(ReplicaTest, AForwardedProposalWhoseEntryDoesNotArriveIsUnknownAtItsDeadline) {
-  replica_.await({Index{1}, kTerm}, {[this](const Outcome& outcome, StateMachine*) {
-                                       answers_.push_back(describe(outcome));
-                                     },
-                                     now_ + seconds{5}});
+  await(1);
   turn();
   EXPECT_LE(replica_.wake_at(), now_ + seconds{5});
   now_ += seconds{5};
   turn();
   EXPECT_THAT(answers_, ElementsAre(StartsWith("unknown at 1/1")));
-}
-
-TEST_F(ReplicaTest, AFollowerRefusesAForwardedProposalAndNamesTheLeader) {
-  add_forwarded(NodeId{3}, 42);
-  turn();
-  ASSERT_THAT(turn_.responses, SizeIs(1));
-  EXPECT_EQ(turn_.responses[0].to, NodeId{3});
-  EXPECT_EQ(turn_.responses[0].number, 42U);
-  EXPECT_EQ(describe(turn_.responses[0].outcome), "refused: not leader, n1 leads");
 }
 
 // Runs a leader that is the only voter, with a log from before its restart. A learner that shall
@@ -211,7 +199,8 @@ class PromotionTest : public OneMemberTest {
   }
   // Commits an entry. Then the learner acknowledges all entries except the last `behind` ones.
   void go_on(std::uint64_t behind) {
-    add_forwarded(kLeading, 1);
+    replica_.add_event(Propose{{}, Bytes::copy_of("x")},
+                       {[](const Outcome&, StateMachine*) {}, kNever});
     turn();
     write();
     now_ += milliseconds{50};
@@ -235,14 +224,6 @@ class PromotionTest : public OneMemberTest {
     return replica_.raft().configuration().is_voter(kFollowing);
   }
 };
-
-TEST_F(PromotionTest, ALeaderRespondsWithThePositionInTheTurnInWhichItAppends) {
-  add_forwarded(kFollowing, 42);
-  turn();
-  ASSERT_THAT(turn_.responses, SizeIs(1));
-  EXPECT_TRUE(turn_.responses[0].outcome.done());
-  EXPECT_EQ(turn_.responses[0].outcome.position, replica_.raft().basic_status().last);
-}
 
 TEST_F(PromotionTest, ALearnerThatIsAlwaysALittleBehindBecomesAVoter) {
   write();

@@ -12,12 +12,15 @@ Outcome refused(const Refused& refusal) {
   return refused(refusal.why, refusal.detail, refusal.leader);
 }
 
-void respond_to_peer(const Answer& answer, ForwardedBy by, DriverTurn& turn) {
-  const auto* appended = std::get_if<Appended>(&answer.outcome);
-  turn.responses.push_back({by.peer, by.number,
-                            appended != nullptr ? done_at(appended->position)
-                                                : refused(std::get<Refused>(answer.outcome)),
-                            turn.now + kResponseLifetime});
+// Returns a batch of one for an entry that the core has appended on a request.
+CommandBatch batch_at(LogPosition position, Completion completion, Instant now) {
+  CommandBatch batch;
+  const auto done = [callback = std::move(completion.callback)](Outcome outcome) {
+    callback(std::move(outcome), nullptr);
+  };
+  batch.add({}, {done, now, completion.deadline});
+  batch.set_position(position);
+  return batch;
 }
 
 }  // namespace
@@ -26,10 +29,7 @@ void WaitingRequests::handle_answers(ReplicaEvent& pending, RequestId current,
                                      const std::string* end_reason, DriverTurn& turn) {
   bool answered = false;
   for (Answer& answer : turn.output.answers) {
-    if (answer.id == current && pending.forwarded_by.peer != kNoNode) {
-      answered = true;
-      respond_to_peer(answer, pending.forwarded_by, turn);
-    } else if (answer.id == current) {
+    if (answer.id == current) {
       answered = true;
       handle_answer(answer, pending.completion, end_reason, turn);
     } else if (const auto open = open_.find(answer.id); open != open_.end()) {
@@ -47,7 +47,7 @@ void WaitingRequests::handle_answer(Answer& answer, Completion& completion,
                                     const std::string* end_reason, DriverTurn& turn) {
   const ResultCallback& callback = completion.callback;
   if (const auto* appended = std::get_if<Appended>(&answer.outcome)) {
-    proposals_.wait(appended->position, completion.deadline, std::move(completion.callback));
+    proposals_.wait(batch_at(appended->position, std::move(completion), turn.now));
   } else if (const auto* ready = std::get_if<ReadReady>(&answer.outcome)) {
     if (completion.needs_machine) {
       serve_read(std::move(completion), ready->index, turn);

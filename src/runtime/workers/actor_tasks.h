@@ -19,8 +19,8 @@
 #include "quorate/raft/message.h"
 #include "quorate/raft/output.h"
 #include "quorate/raft/status.h"
+#include "runtime/common/command_batch.h"
 #include "runtime/common/members.h"
-#include "runtime/common/pending_proposals.h"
 #include "runtime/common/request_outcome.h"
 #include "runtime/common/runtime_observer.h"
 #include "runtime/common/tombstones.h"
@@ -36,15 +36,7 @@ class Replica;
 
 // ---- Tasks of the Raft driver
 
-// The tasks up to StatusTask carry the requests of callers (runtime.h).
-struct ProposeTask {
-  GroupId group;
-  Bytes payload;
-  RequestRoute route = RequestRoute::kThisMember;
-  ResultCallback callback;
-  Instant deadline;
-  RequestConditions conditions = {};
-};
+// A CommandBatch, and the tasks up to StatusTask, carry the requests of callers (runtime.h).
 struct ReadTask {
   GroupId group;
   ReadKind kind = ReadKind::kLinearizable;
@@ -104,8 +96,8 @@ struct PeerResponseTask {
   NodeId to;
   std::uint64_t number = 0;
   Outcome outcome;
-  Instant deadline;                     // the response is dropped if it cannot be sent by then
-  std::uint64_t kind = kAppendCommand;  // the kind of the request
+  Instant deadline;                         // the response is dropped if it cannot be sent by then
+  std::uint64_t kind = kForwardedCommands;  // the kind of the request
 };
 // Calls a function in the driver's next turn.
 struct CallFunction {
@@ -196,7 +188,7 @@ struct StopDriver {
   std::function<void()> done;
 };
 using DriverTask =
-    std::variant<ProposeTask, ReadTask, PeerRequestTask, ChangeMembershipTask,
+    std::variant<CommandBatch, ReadTask, PeerRequestTask, ChangeMembershipTask,
                  TransferLeadershipTask, StatusTask, AllStatusesTask, RequestSnapshotTask,
                  PeerResponseTask, CallFunction, CoreEvent, AddReplica, CreateReplica, DiskStatus,
                  MachineFailed, ApplierBlocked, FenceReplica, CorruptEntryFound,
@@ -218,7 +210,7 @@ struct RepairTask {
 
 struct ApplyBatch {
   std::vector<Entry> entries;
-  std::vector<PendingProposals::AppliedProposal> due;
+  std::vector<CommandBatch> due;  // the proposals that wait for these entries, in order
 };
 struct RestoreSnapshot {
   SnapshotMeta snapshot;

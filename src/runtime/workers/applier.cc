@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/overloaded.h"
 #include "quorate/detail/timed_machine.h"
+#include "raft/shared_entries.h"
 #include "runtime/common/user_callback.h"
 #include "runtime/common/witness.h"
 #include "runtime/workers/applied_state.h"
@@ -169,9 +170,10 @@ void Applier::on_apply_batch(GroupId group, GroupState& state, ApplyBatch& batch
   if (state.failure.empty()) {
     apply(group, state, batch, due);
   }
+  clear_entries(batch.entries);
   if (!state.failure.empty()) {
-    for (const PendingProposals::AppliedProposal& each : due) {
-      each.callback(unknown(machine_failed(state.failure), each.position), nullptr);
+    for (CommandBatch& each : due) {
+      each.end(unknown(machine_failed(state.failure)));
     }
     return;
   }
@@ -255,8 +257,8 @@ bool Applier::apply_commands(GroupId group, GroupState& state, std::vector<Comma
     QUORATE_ASSERT(*count <= rest.size() && (*count > 0 || rest.empty()));
     const auto executed = rest.first(*count);
     rest = rest.subspan(*count);
-    complete_proposals(state, executed, results,
-                       rest.empty() ? at.last.index : executed.back().index, due);
+    complete_proposals(executed, results, rest.empty() ? at.last.index : executed.back().index,
+                       due);
   } while (!rest.empty());
   commands.clear();
   return true;
@@ -345,21 +347,21 @@ void Applier::report_hash(GroupId group, GroupState& state, const HashEnded& end
 }
 
 // Completes the proposals up to the entry `last`. The state machine has just applied `commands`.
-void Applier::complete_proposals(const GroupState& state, std::span<const Command> commands,
+void Applier::complete_proposals(std::span<const Command> commands,
                                  std::span<Result<std::string>> results, Index last,
                                  DueProposals& due) {
-  std::size_t command = 0;
-  for (; !due.empty() && due.front().position.index <= last; due = due.subspan(1)) {
-    const LogPosition position = due.front().position;
-    while (command < commands.size() && commands[command].index < position.index) {
-      ++command;
-    }
-    if (command == commands.size() || commands[command].index != position.index) {
-      due.front().callback(done_at(position), state.open_machine.machine.get());
-    } else if (Result<std::string>& result = results[command]; result) {
-      due.front().callback(done_at(position, std::move(*result)), state.open_machine.machine.get());
+  while (!due.empty() && due.front().position().index <= last) {
+    CommandBatch& batch = due.front();
+    const Index first = batch.position().index;
+    const auto command = std::ranges::lower_bound(commands, first, {}, &Command::index);
+    if (command == commands.end() || command->index != first) {
+      batch.end(done_at({}));  // a membership change has no result
     } else {
-      due.front().callback(rejected_at(position, result.error()), nullptr);
+      const auto place = static_cast<std::size_t>(command - commands.begin());
+      batch.complete(results.subspan(place, std::min(batch.size(), results.size() - place)));
+    }
+    if (batch.empty()) {
+      due = due.subspan(1);
     }
   }
 }

@@ -106,7 +106,7 @@ class Applier {
   void on_take_snapshot(GroupId group, GroupState& state, TakeSnapshot& take);
   void on_remake_snapshot(GroupId group, GroupState& state, RemakeSnapshot& remake);
   void on_expire_snapshot(GroupId group, GroupState& state);
-  using DueProposals = std::span<const PendingProposals::AppliedProposal>;
+  using DueProposals = std::span<CommandBatch>;
   void apply(GroupId group, GroupState& state, const ApplyBatch& batch, DueProposals& due);
   bool apply_commands(GroupId group, GroupState& state, std::vector<Command>& commands,
                       DueProposals& due);
@@ -114,8 +114,9 @@ class Applier {
                            std::size_t results, const Result<std::size_t>& applied);
   void begin_hash(GroupId group, GroupState& state);
   void report_hash(GroupId group, GroupState& state, const HashEnded& ended);
-  void complete_proposals(const GroupState& state, std::span<const Command> commands,
-                          std::span<Result<std::string>> results, Index last, DueProposals& due);
+  static void complete_proposals(std::span<const Command> commands,
+                                 std::span<Result<std::string>> results, Index last,
+                                 DueProposals& due);
   void set_snapshot_interval(GroupState& state, std::uint64_t bytes);
   void snapshot_if_due(GroupId group, GroupState& state);
   void flush_if_due(GroupId group, GroupState& state);

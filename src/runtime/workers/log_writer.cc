@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/vector_reuse.h"
+#include "raft/shared_entries.h"
 #include "runtime/peers/known_peer_incarnations.h"
 
 namespace quorate {
@@ -300,7 +301,8 @@ void LogWriter::stop_writing(const Error& error) {
 
 void LogWriter::report_durable(std::size_t count) {
   QUORATE_ASSERT(count <= waiting_.size());
-  for (const wal::GroupWrite& write : std::span{waiting_}.first(count)) {
+  for (wal::GroupWrite& write : std::span{waiting_}.first(count)) {
+    clear_entries(write.entries);
     completed_.emplace_back(CoreEvent{write.group, Persisted{write.number}});
   }
   driver_.post_all(completed_);

@@ -61,9 +61,9 @@ TEST(Applier, EachPrefixOfABatchGetsItsOwnPositionAndIsAnsweredBeforeTheNext) {
   const auto add_commands = [&](std::string_view letters) {
     for (const char& letter : letters) {
       add(EntryKind::kCommand, Bytes::copy_of(std::string_view{&letter, 1}));
-      batch.due.push_back(
-          {batch.entries.back().position(),
-           [&](const Outcome& outcome, StateMachine*) { steps.push_back(outcome.result); }});
+      CommandBatch& due = batch.due.emplace_back();
+      due.add({}, {[&](const Outcome& outcome) { steps.push_back(outcome.result); }, {}});
+      due.set_position(batch.entries.back().position());
     }
   };
   add_commands("abc");

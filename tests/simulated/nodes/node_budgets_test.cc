@@ -89,7 +89,7 @@ class GroupsWithBudgets : public SimulatedNodes {
   Answer propose(std::uint64_t group, const Bytes& command) {
     auto answer = std::make_shared<std::optional<Outcome>>();
     node(0).propose(GroupId{group}, command, RequestRoute::kThisMember,
-                    [answer](const Outcome& outcome, StateMachine*) { *answer = outcome; });
+                    [answer](const Outcome& outcome) { *answer = outcome; });
     return answer;
   }
   Answer propose_large(std::uint64_t group) {

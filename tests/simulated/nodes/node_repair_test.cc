@@ -498,8 +498,7 @@ class NodeRepairOfUncommittedEntries : public NodeRepair {
     for (const char key : {'X', 'Y', 'Z'}) {
       const Bytes command =
           simenv::Registers::command(sim::Act::kPut, std::string(1, key), value_of(key));
-      node(i).propose(group, command, RequestRoute::kThisMember,
-                      [](const Outcome&, StateMachine*) {});
+      node(i).propose(group, command, RequestRoute::kThisMember, [](const Outcome&) {});
       world.run_for(10ms);
     }
   }

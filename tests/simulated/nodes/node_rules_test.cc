@@ -284,7 +284,7 @@ TEST_F(NodeRules, TheNumberOfCommandsThatWaitForTheStateMachineIsLimited) {
   std::size_t busy = 0;
   for (std::size_t i = 0; i < kAsked; ++i) {
     node(hung).propose(
-        kGroup, command, RequestRoute::kThisMember, [&](const Outcome& outcome, StateMachine*) {
+        kGroup, command.text(), RequestRoute::kThisMember, [&](const Outcome& outcome) {
           ++answered;
           busy += outcome.fate == Fate::kRefused && outcome.why == Refusal::kBusy ? 1 : 0;
         });
@@ -515,10 +515,10 @@ class FakePeersTransport final : public PeerTransport {
   void say(NodeId from, const Message& message) {
     FrameBodyBuilder bundle;
     bundle.add(GroupId{1}, message);
-    mailbox_.put({from, bundle.take()}, actor_);
+    mailbox_.put({from, FrameBody{bundle.take()}.joined()}, actor_);
   }
   void set_address(NodeId /*node*/, const env::Address& /*address*/) override {}
-  bool send(NodeId /*to*/, Channel /*channel*/, Bytes /*body*/) override { return true; }
+  bool send(NodeId /*to*/, Channel /*channel*/, FrameBody /*body*/) override { return true; }
   Instant turn() override {
     std::vector<std::pair<NodeId, Bytes>> said;
     mailbox_.take(said);
@@ -561,9 +561,9 @@ class NodeWithFakePeers : public ::testing::Test, private RuntimeObserver {
   }
   Outcome put(GroupId group) {
     std::optional<Outcome> answer;
-    node_->propose(group, simenv::Registers::command(sim::Act::kPut, "a", "1"),
+    node_->propose(group, simenv::Registers::command(sim::Act::kPut, "a", "1").text(),
                    RequestRoute::kThisMember,
-                   [&answer](const Outcome& outcome, StateMachine*) { answer = outcome; });
+                   [&answer](const Outcome& outcome) { answer = outcome; });
     EXPECT_TRUE(world_.run_until([&] { return answer.has_value(); }, 20s));
     return answer.value_or(Outcome{});
   }

@@ -46,7 +46,7 @@ TEST_F(NodeScenarios, Scenario06AllNodesHaveTheSameStateAfterTransfersOfLeadersh
       const std::string value = std::to_string(answers.size()) + ";";
       node(i).propose(kGroup, simenv::Registers::command(sim::Act::kAppend, "a", value),
                       RequestRoute::kThisMember,
-                      [answer](const Outcome& outcome, StateMachine*) { *answer = outcome; });
+                      [answer](const Outcome& outcome) { *answer = outcome; });
       answers.push_back(answer);
     }
     const auto moved = std::make_shared<std::optional<Outcome>>();

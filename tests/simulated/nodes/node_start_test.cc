@@ -133,7 +133,7 @@ class ReplicaStarterTest : public NodeStorageTest {
     return group != failing_ ? std::make_unique<WitnessMachine>() : nullptr;
   };
   server::ImmediateActor driver_{[] {}};
-  DriverInbox inbox_;
+  DriverInbox inbox_{options_.limits};
   NodeStorage storage_;
   std::optional<WorkerActors> workers_;
   std::optional<ReplicaStarter> starter_;

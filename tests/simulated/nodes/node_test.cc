@@ -149,8 +149,7 @@ class NodeTest : public ::testing::Test {
         continue;
       }
       const Outcome outcome = wait([&](Done done) {
-        nodes_[id]->propose(kGroup, command, RequestRoute::kThisMember,
-                            without_machine(std::move(done)));
+        nodes_[id]->propose(kGroup, command, RequestRoute::kThisMember, std::move(done));
       });
       if (outcome.fate != Fate::kRefused) {
         return outcome;
@@ -234,8 +233,7 @@ TEST_F(NodeTest, ASingleMemberWithACorruptEntryRefusesToStart) {
     Outcome outcome;
     while (outcome.fate != Fate::kDone) {
       outcome = wait([&](Done done) {
-        nodes_[NodeId{1}]->propose(kGroup, command, RequestRoute::kThisMember,
-                                   without_machine(std::move(done)));
+        nodes_[NodeId{1}]->propose(kGroup, command, RequestRoute::kThisMember, std::move(done));
       });
     }
   }

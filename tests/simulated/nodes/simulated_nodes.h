@@ -94,8 +94,8 @@ class SimulatedNodes : public ::testing::Test, private RuntimeObserver {
   Answer put(std::size_t i, const std::string& key, const std::string& value,
              RequestRoute route = RequestRoute::kThisMember) {
     auto answer = std::make_shared<std::optional<Outcome>>();
-    node(i).propose(kGroup, simenv::Registers::command(sim::Act::kPut, key, value), route,
-                    [answer](const Outcome& outcome, StateMachine*) { *answer = outcome; });
+    node(i).propose(kGroup, simenv::Registers::command(sim::Act::kPut, key, value).text(), route,
+                    [answer](const Outcome& outcome) { *answer = outcome; });
     return answer;
   }
   // Waits for the outcome of a request. Returns kUnknown if none arrives in time.

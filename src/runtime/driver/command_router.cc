@@ -1,0 +1,368 @@
+#include "runtime/driver/command_router.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "base/assert.h"
+#include "wire/decoder.h"
+#include "wire/encoder.h"
+
+namespace quorate {
+namespace {
+
+// How often the router looks at commands that wait. A new leader receives them immediately.
+constexpr Duration kBetweenChecks = std::chrono::milliseconds{25};
+
+Outcome response_of(const Appended& appended) {
+  std::string count;
+  wire::append(count, appended.count);
+  return done_at(appended.position, std::move(count));
+}
+
+// Returns how many of `sent` commands the leader has appended, or 0 if its response is invalid.
+std::size_t count_in(const Outcome& response, std::size_t sent) {
+  wire::Decoder decoder{std::string_view{response.result}, "response"};
+  const std::uint64_t count = decoder.number();
+  return count <= sent && response.position.index > Index{} ? count : 0;
+}
+
+}  // namespace
+
+// ---- Commands of this node
+
+// Returns why this node does not even queue commands with this key, or nullopt.
+std::optional<Outcome> CommandRouter::rejection_for(const BatchKey& key) const {
+  if (context_.is_witness) {
+    return gate_.witness_rejection_for(key.group);
+  }
+  if (auto rejection = gate_.write_rejection_for(key.group)) {
+    const bool waits_for_repair = key.route == RequestRoute::kThroughLeader &&
+                                  is_temporary(*rejection) &&
+                                  waiting_ < context_.limits.max_requests;
+    return waits_for_repair ? std::nullopt : rejection;
+  }
+  if (groups_.find(key.group)->waiting() >= context_.limits.max_requests) {
+    return refused(Refusal::kBusy, "too many commands wait to be committed and executed");
+  }
+  return std::nullopt;
+}
+
+void CommandRouter::on_commands(CommandBatch& batch) {
+  const BatchKey key = batch.key();
+  const std::optional<Outcome> refusal = rejection_for(key);
+  waiting_ += batch.size();
+  if (refusal) {
+    end_waiting(batch, *refusal);
+    return;
+  }
+  std::list<CommandBatch>& waiting = queues_[key.group].waiting;
+  if (!waiting.empty() &&
+      waiting.back().has_room(key, batch.size(), batch.bytes(), context_.limits)) {
+    waiting.back().add_all(batch);
+  } else {
+    waiting.push_back(std::move(batch));
+  }
+  if (Replica* replica = groups_.find(key.group)) {
+    groups_.schedule(*replica);
+  } else {
+    check_soon();
+  }
+}
+
+void CommandRouter::submit(Replica& replica) {
+  const auto found = queues_.find(replica.id());
+  if (found == queues_.end()) {
+    return;
+  }
+  Queue& queue = found->second;
+  append_received(replica, queue);
+  std::optional<Outcome> obstacle;
+  while (!queue.waiting.empty() && !obstacle) {
+    obstacle = submit_first(replica, queue);
+  }
+  if (replica.raft().basic_status().term == queue.term) {
+    // No other member campaigns before this time, so a failover is not delayed.
+    queue.responses_until = replica.heard_from_leader() + replica.raft().options().election_timeout;
+  }
+  // A command for this member alone may neither wait nor overtake the others.
+  std::erase_if(queue.waiting, [&](CommandBatch& batch) {
+    if (batch.key().route == RequestRoute::kThisMember) {
+      end_waiting(batch, *obstacle);
+    }
+    return batch.empty();
+  });
+  while (!queue.waiting.empty() && waiting_ > context_.limits.max_requests) {
+    end_waiting(queue.waiting.back(),
+                refused(Refusal::kBusy, "too many commands wait for a leader"));
+    queue.waiting.pop_back();
+  }
+  if (queue.empty()) {
+    queues_.erase(found);
+  } else {
+    check_soon();
+  }
+}
+
+// Appends, forwards or refuses commands of the first waiting batch. If they must wait instead,
+// returns the reason. A follower also offers them to its core, which wakes a quiescent group.
+std::optional<Outcome> CommandRouter::submit_first(Replica& replica, Queue& queue) {
+  CommandBatch& batch = queue.waiting.front();
+  drop_abandoned(batch);
+  if (batch.empty()) {
+    queue.waiting.pop_front();
+    return std::nullopt;
+  }
+  const BasicStatus at = replica.raft().basic_status();
+  if (awaits_old_leader(queue, at.term)) {
+    return at.leader == at.id
+               ? refused(Refusal::kNotReady, "earlier commands wait for the previous leader")
+               : refused(Refusal::kNotLeader, {}, at.leader);
+  }
+  const auto answer = replica.append(batch.commands(), batch.key(), kNoNode, turn_);
+  if (const auto* appended = std::get_if<Appended>(&answer)) {
+    CommandBatch taken = take_waiting(queue, appended->count);
+    context_.inbox.remove_command_bytes(taken.bytes());
+    taken.set_position(appended->position);
+    replica.await(std::move(taken));
+    queue.leader = at.id;
+    queue.term = at.term;
+    return std::nullopt;
+  }
+  const Refused& why = std::get<Refused>(answer);
+  Outcome refusal = refused(why.why, why.detail, why.leader);
+  if (batch.key().route == RequestRoute::kThroughLeader && is_temporary(refusal)) {
+    if (auto rejection = gate_.write_rejection_for(replica.id())) {
+      refusal = std::move(*rejection);
+    } else if (at.removed) {
+      refusal = removed_from(replica.id());
+    } else if (at.leader != kNoNode && at.leader != at.id &&
+               forward_first(queue, at.leader, at.term)) {
+      return std::nullopt;
+    } else {
+      return refusal;
+    }
+  }
+  end_waiting(batch, refusal);
+  queue.waiting.pop_front();
+  return std::nullopt;
+}
+
+// Returns whether the leader of an earlier term may still pass back a batch that has its place.
+bool CommandRouter::awaits_old_leader(const Queue& queue, Term term) const {
+  return context_.keeps_command_order && queue.term < term && !queue.sent.empty() &&
+         queue.sent.back().term == queue.term && turn_.now < queue.responses_until;
+}
+
+// Sends the first waiting batch to the leader. Returns false if it must continue to wait.
+bool CommandRouter::forward_first(Queue& queue, NodeId leader, Term term) {
+  if (term == queue.refused_in || term == queue.unreachable_in) {
+    return false;
+  }
+  const CommandBatch& batch = queue.waiting.front();
+  const BatchKey& key = batch.key();
+  const std::span<const Bytes> commands = batch.commands();
+  const std::uint64_t id = ++last_id_;
+  const bool is_sent = forwarder_.send_commands(
+      leader,
+      {0, key.group, term, key.is_timed, key.min_version, {commands.begin(), commands.end()}},
+      batch.latest_deadline(),
+      [this, group = key.group, id](const Outcome& outcome) { on_response(group, id, outcome); });
+  if (!is_sent) {
+    queue.unreachable_in = term;
+    return false;
+  }
+  queue.sent.push_back({take_waiting(queue, batch.size()), term, id});
+  queue.leader = leader;
+  queue.term = term;
+  return true;
+}
+
+// Handles the response of a leader, or the reason why there is none.
+void CommandRouter::on_response(GroupId group, std::uint64_t id, const Outcome& outcome) {
+  const auto found = queues_.find(group);
+  if (found == queues_.end()) {
+    return;
+  }
+  Queue& queue = found->second;
+  const auto sent = std::ranges::find(queue.sent, id, &SentBatch::id);
+  if (sent == queue.sent.end()) {
+    return;  // the batch was taken back together with an earlier one
+  }
+  if (is_temporary_there(outcome)) {
+    take_back(queue, sent);
+    check_now();
+    return;
+  }
+  CommandBatch batch = std::move(sent->batch);
+  queue.sent.erase(sent);
+  context_.inbox.remove_command_bytes(batch.bytes());
+  if (outcome.done()) {
+    await_forwarded(std::move(batch), outcome);
+    return;
+  }
+  batch.end(outcome);
+  if (!queue.waiting.empty()) {
+    check_now();
+  }
+}
+
+// Handles a batch that a leader has passed back, and the later batches that this leader has
+// received. None of them has an effect.
+void CommandRouter::take_back(Queue& queue, std::list<SentBatch>::iterator refused_batch) {
+  const Term term = refused_batch->term;
+  const bool has_lost_place = context_.keeps_command_order && term < queue.term;
+  queue.refused_in = std::max(queue.refused_in, term);
+  const auto later = queue.waiting.begin();
+  for (auto sent = refused_batch; sent != queue.sent.end() && sent->term == term;
+       sent = queue.sent.erase(sent)) {
+    waiting_ += sent->batch.size();
+    if (has_lost_place) {
+      end_waiting(sent->batch,
+                  refused(Refusal::kNotLeader,
+                          "the previous leader has refused the command, and later commands have "
+                          "already gone to the new one"));
+    } else {
+      queue.waiting.insert(later, std::move(sent->batch));
+    }
+  }
+}
+
+// Lets the commands that the leader has appended wait for their entries, and refuses the others.
+void CommandRouter::await_forwarded(CommandBatch batch, const Outcome& response) {
+  const std::size_t count = count_in(response, batch.size());
+  Replica* replica = groups_.find(batch.key().group);
+  if (count == 0 || replica == nullptr) {
+    batch.end(unknown(count == 0 ? "the leader has sent an invalid response"
+                                 : "the group is no longer on this node"));
+    return;
+  }
+  CommandBatch appended = batch.take_first(count);
+  appended.set_position(response.position);
+  replica->await(std::move(appended));
+  groups_.schedule(*replica);
+  if (!batch.empty()) {
+    batch.end(refused(Refusal::kBusy, "the leader has too many uncommitted commands"));
+  }
+}
+
+// Stops waiting for the responses of a previous leader that can no longer send them.
+void CommandRouter::on_connection_lost(NodeId peer) {
+  for (auto& [group, queue] : queues_) {
+    if (queue.leader == peer) {
+      queue.responses_until = Instant::min();
+      check_now();
+    }
+  }
+}
+
+// ---- Commands of other members
+
+// A leader with a full disk appends the commands, too, because the other members can commit them.
+void CommandRouter::on_forwarded_commands(NodeId from, ForwardedCommands& message) {
+  const GroupId group = message.group;
+  if (auto refusal = gate_.rejection_for(group)) {
+    respond(from, message.number, std::move(*refusal));
+    return;
+  }
+  queues_[group].received.push_back(
+      {from, std::move(message), context_.env.now() + kResponseLifetime});
+  groups_.schedule(*groups_.find(group));
+}
+
+void CommandRouter::append_received(Replica& replica, Queue& queue) {
+  for (; !queue.received.empty(); queue.received.pop_front()) {
+    const auto& [from, message, deadline] = queue.received.front();
+    const BatchKey key{message.group, RequestRoute::kThisMember, message.term, message.is_timed,
+                       message.min_version};
+    const auto answer = replica.append(message.commands, key, from, turn_);
+    const auto* refusal = std::get_if<Refused>(&answer);
+    if (refusal == nullptr) {
+      respond(from, message.number, response_of(std::get<Appended>(answer)));
+    } else if (refusal->why != Refusal::kTransferring && refusal->why != Refusal::kNotReady) {
+      respond(from, message.number, refused(refusal->why, refusal->detail, refusal->leader));
+    } else if (deadline <= turn_.now) {
+      respond(from, message.number,
+              refused(Refusal::kBusy, "a transfer or a membership change has not ended in time"));
+    } else {
+      return;  // this member may still append the batch in this term
+    }
+  }
+}
+
+void CommandRouter::respond(NodeId to, std::uint64_t number, Outcome outcome) {
+  turn_.responses.push_back(
+      {to, number, std::move(outcome), context_.env.now() + kResponseLifetime});
+}
+
+// ---- Commands that wait
+
+void CommandRouter::check_queues() {
+  next_check_ = kNever;
+  for (auto& [group, queue] : queues_) {
+    for (SentBatch& sent : queue.sent) {
+      sent.batch.expire(turn_.now, 0, "the leader has not responded in time");
+    }
+    const std::optional<Outcome> rejection = gate_.rejection_for(group);
+    std::erase_if(queue.waiting, [&](CommandBatch& batch) {
+      if (rejection && !is_temporary(*rejection)) {
+        end_waiting(batch, *rejection);
+      } else {
+        drop_abandoned(batch);
+      }
+      return batch.empty();
+    });
+    for (; rejection && !queue.received.empty(); queue.received.pop_front()) {
+      respond(queue.received.front().from, queue.received.front().message.number, *rejection);
+    }
+    queue.unreachable_in = {};
+    if (!rejection && !(queue.waiting.empty() && queue.received.empty())) {
+      groups_.schedule(*groups_.find(group));
+    }
+  }
+  std::erase_if(queues_, [](const auto& each) { return each.second.empty(); });
+  if (!queues_.empty()) {
+    check_soon();
+  }
+}
+
+void CommandRouter::check_soon() {
+  next_check_ = std::min(next_check_, turn_.now + kBetweenChecks);
+}
+
+// Requests a check in the next turn.
+void CommandRouter::check_now() {
+  next_check_ = turn_.now;
+  context_.inbox.wake();
+}
+
+// Removes and returns the first `count` commands of the first waiting batch.
+CommandBatch CommandRouter::take_waiting(Queue& queue, std::size_t count) {
+  CommandBatch taken = queue.waiting.front().take_first(count);
+  waiting_ -= count;
+  if (queue.waiting.front().empty()) {
+    queue.waiting.pop_front();
+  }
+  return taken;
+}
+
+void CommandRouter::end_waiting(CommandBatch& batch, const Outcome& outcome) {
+  waiting_ -= batch.size();
+  context_.inbox.remove_command_bytes(batch.bytes());
+  batch.end(outcome);
+}
+
+void CommandRouter::drop_abandoned(CommandBatch& batch) {
+  const std::size_t size = batch.size();
+  const std::uint64_t bytes = batch.bytes();
+  batch.drop_abandoned(turn_.now);
+  if (batch.size() < size) {
+    waiting_ -= size - batch.size();
+    context_.inbox.remove_command_bytes(bytes - batch.bytes());
+  }
+}
+
+}  // namespace quorate

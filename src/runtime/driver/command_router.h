@@ -1,0 +1,105 @@
+// CommandRouter: takes batches of commands to the leader of their group, which can be this member.
+//
+//     waiting --+--> appended here --------------------------+--> Replica::await()
+//        ^      +--> forwarded --+--> appended by the leader-+
+//        '-----------------------+ refused
+//
+// The commands that this node proposes to a group take effect in their order (ADR 43):
+//
+// 1. Batches leave the queue of their group in order, and a connection keeps this order.
+// 2. Only the leader of the term in which a batch was sent may append it. So a delayed batch cannot
+//    follow a batch of a later term in the log.
+// 3. A leader that will accept commands again, for example after a failed transfer, holds a batch
+//    back instead of refusing it. So if it passes a batch back, it also appends no later batch in
+//    this term. The sender returns all of them to its queue, and waits for the next leader.
+// 4. A batch that is passed back after a later one has gone to another leader is not sent again. To
+//    make this rare, the sender waits for the responses of the old leader while that one is alive.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <map>
+#include <optional>
+
+#include "runtime/driver/driver_context.h"
+#include "runtime/driver/group_table.h"
+#include "runtime/driver/request_forwarder.h"
+#include "runtime/driver/request_gate.h"
+
+namespace quorate {
+
+class CommandRouter {
+ public:
+  CommandRouter(const DriverContext& context, DriverTurn& turn, GroupTable& groups,
+                const RequestGate& gate, RequestForwarder& forwarder)
+      : context_(context), turn_(turn), groups_(groups), gate_(gate), forwarder_(forwarder) {}
+
+  // These functions queue the commands of this node and of another member, or refuse them.
+  void on_commands(CommandBatch& batch);
+  void on_forwarded_commands(NodeId from, ForwardedCommands& message);
+  // Appends or forwards the queued commands of a group, as far as possible. Requires: called within
+  // Replica::turn().
+  void submit(Replica& replica);
+  void on_connection_lost(NodeId peer);
+
+  // Ends the commands that cannot wait any longer, and schedules the replicas of the others.
+  void check_queues();
+  // Returns the time by which check_queues() must be called.
+  [[nodiscard]] Instant next_check() const { return next_check_; }
+
+ private:
+  struct SentBatch {
+    CommandBatch batch;
+    Term term;
+    std::uint64_t id = 0;
+  };
+  struct ReceivedBatch {
+    NodeId from;
+    ForwardedCommands message;
+    Instant deadline;
+  };
+  // The commands of a group that are not known to be in a log. All lists begin with the oldest.
+  struct Queue {
+    [[nodiscard]] bool empty() const { return sent.empty() && waiting.empty() && received.empty(); }
+
+    std::list<SentBatch> sent;  // forwarded to a leader, which has not responded yet
+    std::list<CommandBatch> waiting;
+    std::list<ReceivedBatch> received;  // forwarded by other members
+    // The leader that has received the last batch, and its term.
+    NodeId leader;
+    Term term;
+    Instant responses_until;  // how long the leader of a later term waits for its responses
+    Term refused_in;          // the leader of this term appends no more commands
+    Term unreachable_in;      // the leader of this term is not tried again before the next check
+  };
+
+  [[nodiscard]] std::optional<Outcome> rejection_for(const BatchKey& key) const;
+  void append_received(Replica& replica, Queue& queue);
+  void respond(NodeId to, std::uint64_t number, Outcome outcome);
+  std::optional<Outcome> submit_first(Replica& replica, Queue& queue);
+  [[nodiscard]] bool awaits_old_leader(const Queue& queue, Term term) const;
+  bool forward_first(Queue& queue, NodeId leader, Term term);
+  void on_response(GroupId group, std::uint64_t id, const Outcome& outcome);
+  void take_back(Queue& queue, std::list<SentBatch>::iterator refused_batch);
+  void await_forwarded(CommandBatch batch, const Outcome& response);
+
+  CommandBatch take_waiting(Queue& queue, std::size_t count);
+  void end_waiting(CommandBatch& batch, const Outcome& outcome);
+  void drop_abandoned(CommandBatch& batch);
+  void check_soon();
+  void check_now();
+
+  const DriverContext& context_;
+  DriverTurn& turn_;
+  GroupTable& groups_;
+  const RequestGate& gate_;
+  RequestForwarder& forwarder_;
+
+  std::map<GroupId, Queue> queues_;
+  std::size_t waiting_ = 0;  // the number of commands in Queue::waiting, in all groups
+  std::uint64_t last_id_ = 0;
+  Instant next_check_ = kNever;
+};
+
+}  // namespace quorate
