@@ -123,6 +123,9 @@ class QUORATE_API Group {
   // machine. Only the leader accepts commands. Another node forwards them if NodeOptions::forward
   // is set. Otherwise it refuses them, and names the leader in Outcome::leader. A command of more
   // than kMaxCommandBytes is refused as Refusal::kInvalid.
+  //
+  // The commands that one thread proposes to a group at one node take effect in that order,
+  // although some may have no effect. A read does not wait for them (docs/library/guarantees.md).
   void propose(std::string_view command, const RequestOptions& options,
                Callback<Outcome> done) const {
     submit(command, false, options, std::move(done));

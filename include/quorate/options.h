@@ -200,7 +200,7 @@ struct NodeOptions {
   // its own state machine has applied the command. If no leader is known, commands and linearizable
   // reads wait, but not longer than `request_deadline`. If the connection to the leader breaks, the
   // fate of a forwarded command is unknown: this node does not send it again, so that it takes
-  // effect at most once.
+  // effect at most once. Forwarded commands keep their order (Group::propose).
   //
   // If false, a node that does not lead refuses commands, and Outcome::leader names the leader.
   bool forward = false;
