@@ -61,7 +61,8 @@ int main() {
     for (Member& member : members) {
       handle(member, now, raft::Tick{});
       if (member.core.basic_status().role == Role::kLeader && !commands.empty()) {
-        handle(member, now, raft::Propose{RequestId{1}, Bytes::copy_of(commands.substr(0, 1))});
+        handle(member, now,
+               raft::Propose{raft::RequestId{1}, Bytes::copy_of(commands.substr(0, 1))});
         commands.erase(0, 1);
       }
     }

@@ -1,5 +1,5 @@
 // Client: sends typed commands (typed.h) from any machine to groups. Each node of a group needs
-// a client port (NodeOptions::client_address).
+// a client port (ClientPortOptions::address).
 //
 //     quorate::Client<Counter> counter{{"10.0.0.1:5001", "10.0.0.2:5001", "10.0.0.3:5001"}};
 //     quorate::Response<std::int64_t> total = counter.call(Add{5}).get();
@@ -8,6 +8,9 @@
 // The client finds the leader, and repeats each command until it has the result or the deadline has
 // passed. A session (session.h) ensures that the group executes the command at most once. Commands
 // that are in progress at the same time can take effect in any order.
+//
+// Client and the client port are experimental, so a minor release may change them
+// (docs/reference/stability.md).
 #pragma once
 
 #include <chrono>
@@ -27,7 +30,7 @@ struct ClientSettings {
   GroupId group = kFirstGroup;  // Client::group() returns clients of other groups
   // The time after which a call ends, unless its RequestOptions contain another deadline.
   std::chrono::milliseconds deadline{10'000};
-  // The certificate of this client, and the CA of the nodes (NodeOptions::client_tls).
+  // The certificate of this client, and the CA of the nodes (ClientPortOptions::tls).
   TlsFiles tls = {};
 };
 

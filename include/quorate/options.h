@@ -111,7 +111,8 @@ struct RequestOptions {
   std::uint32_t min_version = 0;
 };
 
-// A request at the client port, for NodeOptions::authorize. It is valid only during this call.
+// A request at the client port, for ClientPortOptions::authorize. It is valid only during this
+// call.
 struct ClientCall {
   std::string_view client;  // the common name in the client's certificate
   GroupId group;
@@ -125,6 +126,24 @@ struct ClientCall {
     return type != nullptr && *type == typeid(Command) ? static_cast<const Command*>(command)
                                                        : nullptr;
   }
+};
+
+// The port for clients of typed state machines (client.h), and for the tool `quorate members`. It
+// is experimental, so a minor release may change it (docs/reference/stability.md).
+struct ClientPortOptions {
+  // The address to listen on, such as `0.0.0.0:5001`. By default, there is no such port.
+  std::string address = {};
+  // Use a different CA than in NodeOptions::tls. Otherwise, each client could pose as a node.
+  TlsFiles tls = {};
+  // If true, each client may list and change the members of all groups, with `quorate members`.
+  bool manage_members = false;
+  // Decides whether a client may send a request. If it returns false or throws, the request is
+  // refused as Refusal::kForbidden. It must not block. Requires: `tls` is set.
+  std::function<bool(const ClientCall&)> authorize = {};
+  // The maximum number of connections. The port also never uses more than half of the file
+  // descriptors of the process. At either limit, a new connection replaces a silent or idle one
+  // (docs/library/requests.md).
+  std::size_t max_clients = 10'000;
 };
 
 // The configuration of a node.
@@ -155,22 +174,7 @@ struct NodeOptions {
   // Set them on all nodes of a cluster, or on none. Without them, every program that can reach the
   // port of a node can read and change its data.
   TlsFiles tls = {};
-  // The address at which the node listens for clients of typed state machines (client.h) and for
-  // the tool `quorate members`, such as `0.0.0.0:5001`. By default, there is no such port.
-  std::string client_address = {};
-  // The TLS files of the client port. Use a different CA than in `tls`. Otherwise, each client
-  // could pose as a node.
-  TlsFiles client_tls = {};
-  // If true, each client of the client port may list and change the members of all groups, with the
-  // tool `quorate members`.
-  bool clients_manage_members = false;
-  // Decides whether a client may send a request. If it returns false or throws, the request is
-  // refused as Refusal::kForbidden. It must not block. Requires: `client_tls` is set.
-  std::function<bool(const ClientCall&)> authorize = {};
-  // The maximum number of connections to the client port. The port also never uses more than half
-  // of the file descriptors of the process. At either limit, a new connection replaces a silent or
-  // idle one (docs/library/requests.md).
-  std::size_t max_clients = 10'000;
+  ClientPortOptions client_port = {};
   // The groups that this node creates at its first start, or joins with Start::kJoin.
   // Node::create() creates more groups.
   std::vector<GroupId> groups = {kFirstGroup};
@@ -268,8 +272,8 @@ struct NodeOptions {
 // A member is `ID=ADDRESS`, or only an address, whose id is its position in the list, from 1.
 // `--new` stands for Start::kNewCluster, and `--join` for Start::kJoin with this id. `--from` sets
 // `initial_snapshot`. `--tls` and `--client-tls` use the files that
-// `quorate cert create NAME --dir FOLDER` has created. `--manage` sets `clients_manage_members`.
-// The node forwards commands to the leader.
+// `quorate cert create NAME --dir FOLDER` has created. `--manage` sets
+// `client_port.manage_members`. The node forwards commands to the leader.
 QUORATE_API Result<NodeOptions> options_from_arguments(int count, const char* const* arguments);
 
 }  // namespace quorate

@@ -40,7 +40,7 @@ enum class Refusal : std::uint8_t {
   kShutDown,  // the node was stopped, or its state machine has failed; see Outcome::detail
   kInternalError,  // this node no longer takes part in the group, because of a bug in Quorate
   kRejected,       // the state machine has rejected the command; see Outcome::rejected_as()
-  kForbidden,      // this client may not send the command (NodeOptions::authorize)
+  kForbidden,      // this client may not send the command (ClientPortOptions::authorize)
   kNeedsUpgrade,   // a member lacks the version that the request needs; Outcome::detail names it
 };
 QUORATE_API const char* describe(Refusal refusal);
@@ -50,8 +50,8 @@ struct Outcome {
   Fate fate = Fate::kUnknown;
   LogPosition position;  // of the command, or of the last entry that a read or a snapshot contains
   std::string result;
-  Refusal why = Refusal::kNotLeader;  // only if the request was refused
-  NodeId leader;                      // the current leader, if it is another node and known
+  std::optional<Refusal> why;  // exists only if the request was refused
+  NodeId leader;               // the current leader, if it is another node and known
   std::string detail;
   std::optional<int> reason = {};  // the reason that the state machine has passed to Rejected
 

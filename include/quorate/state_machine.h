@@ -96,17 +96,6 @@ class QUORATE_API StateMachine {
   // it, so that the node can report the position of the command.
   virtual Result<void> apply(std::span<const Command> batch, std::string_view position,
                              std::vector<Result<std::string>>& results) = 0;
-  // Does the same as apply(), but may stop after any command, and returns how many it has executed.
-  // The node completes these commands, and passes the others to the next call. `position_after(n)`
-  // returns the position to store with the first n commands. By default, this function passes the
-  // whole batch to apply(). Override it if small commands can have effects that need much memory.
-  using PositionAfter = std::function<std::string(std::size_t commands)>;
-  virtual Result<std::size_t> apply_prefix(std::span<const Command> batch,
-                                           const PositionAfter& position_after,
-                                           std::vector<Result<std::string>>& results) {
-    const Result<void> applied = apply(batch, position_after(batch.size()), results);
-    return applied ? Result<std::size_t>{batch.size()} : applied.error();
-  }
 
   // Begins a snapshot of the current state. This call does only what must happen before the next
   // command, such as creating hard links or copying a small state. The returned function then

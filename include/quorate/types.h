@@ -61,11 +61,6 @@ auto& operator<<(std::basic_ostream<Char, Traits>& out, Identifier<Tag> id) {
 using Term = Ordinal<struct TermTag>;
 // The index of an entry in the log. The first entry has index 1. 0 is the index before it.
 using Index = Ordinal<struct IndexTag>;
-// A number in the messages of a leader. Peers repeat this number in their answers, which shows the
-// leader that it still led when it sent the messages.
-using Round = Ordinal<struct RoundTag>;
-// Numbers the writes to a member's log, in their order. 0 is before the first write.
-using WriteNumber = Ordinal<struct WriteNumberTag>;
 
 // Identifies a node. An id is never reused for another machine or another disk.
 using NodeId = Identifier<struct NodeTag>;
@@ -74,11 +69,6 @@ inline constexpr NodeId kNoNode{};
 // Identifies a group, which replicates one state machine. A node can take part in many groups. 0
 // means no group.
 using GroupId = Identifier<struct GroupTag>;
-// Identifies a cluster. Nodes of different clusters refuse each other's connections.
-using ClusterId = Identifier<struct ClusterTag>;
-// A random number that a node creates with its directory. If a node has lost its disk, its peers
-// notice the new number and refuse the node, because it may have forgotten votes and entries.
-using Incarnation = Identifier<struct IncarnationTag>;
 
 // The index and the term of an entry. Two logs that contain the same position contain the same
 // entries up to it (Log Matching, Raft paper 5.3).
@@ -98,9 +88,6 @@ template <class Char, class Traits, class T>
 auto& operator<<(std::basic_ostream<Char, Traits>& out, const T& value) {
   return out << describe(value);
 }
-
-// Identifies a request. The caller chooses the id, and the answer repeats it.
-using RequestId = Identifier<struct RequestTag>;
 
 }  // namespace quorate
 

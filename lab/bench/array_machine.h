@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "env/files.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/state_machine.h"
 
 namespace quorate::bench {

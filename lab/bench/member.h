@@ -28,6 +28,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/identity.h"
 #include "base/result.h"
 #include "env/posix/env.h"
 #include "lab/bench/child_process.h"

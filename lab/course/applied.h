@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "lab/course/command.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/types.h"
 
 namespace quorate::lab {

@@ -17,7 +17,7 @@
 #include "base/result.h"
 #include "lab/course/applied.h"
 #include "lab/course/cluster.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
 #include "quorate/raft/options.h"

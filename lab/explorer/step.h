@@ -35,6 +35,7 @@
 
 #include "base/result.h"
 #include "quorate/raft/configuration.h"
+#include "quorate/raft/types.h"
 #include "quorate/time.h"
 #include "quorate/types.h"
 #include "raft/using_raft.h"

@@ -128,7 +128,7 @@ rpc::Status status_of(const Outcome& outcome) {
     case Fate::kDone:
       return {};
     case Fate::kRefused:
-      return status_of(fault_of(outcome.why));
+      return status_of(fault_of(outcome.why.value()));
     case Fate::kFailed:
       return status_of(fault::kLeaderChanged);
     case Fate::kUnknown:

@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <string_view>
 
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "server/store/key_value.h"
 
 namespace quorate::server {

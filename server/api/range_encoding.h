@@ -5,7 +5,7 @@
 #include <cstddef>
 
 #include "base/result.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "server/proto/header.pb.h"
 #include "server/store/response.h"
 

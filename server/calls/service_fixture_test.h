@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/identity.h"
 #include "server/calls/service_context.h"
 #include "server/read/long_reads.h"
 #include "server/store/command_codec.h"

@@ -85,7 +85,7 @@ void add_members_command(CLI::App& app, int& exit_code) {
       "members", "List or change the members of a program that uses the library");
   command->require_subcommand(1);
   command->footer(
-      "The nodes need a client port and NodeOptions::clients_manage_members. For the members of\n"
+      "The nodes need a client port and ClientPortOptions::manage_members. For the members of\n"
       "`quorate serve`, use `quorate ctl member`.");
   const auto arguments = std::make_shared<MembersArguments>();
   const auto add = [&](const char* name, const char* help, MembersAction action) {

@@ -19,10 +19,10 @@ class MembersCommandTest : public quorate::testing::ApiTest {
   void open_managed(const Member& member, Start start) {
     NodeOptions options = options_of(member, start);
     options.id = member.id;
-    options.client_address = new_member(0).address;
-    options.clients_manage_members = true;
+    options.client_port.address = new_member(0).address;
+    options.client_port.manage_members = true;
     options.request_deadline = std::chrono::minutes{5};
-    ports_ = options.client_address + (ports_.empty() ? "" : "," + ports_);
+    ports_ = options.client_port.address + (ports_.empty() ? "" : "," + ports_);
     nodes_.emplace(member.id, std::move(open(options).value()));
   }
   // Returns the output of the command, or its error message if it fails.

@@ -11,6 +11,7 @@
 #include <map>
 #include <utility>
 
+#include "base/identity.h"
 #include "base/result.h"
 #include "quorate/raft/status.h"
 #include "quorate/time.h"

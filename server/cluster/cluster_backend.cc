@@ -63,8 +63,7 @@ void ClusterBackend::on_proposal_outcome(const std::shared_ptr<WaitingRequest>& 
     return;
   }
   // A node with a full disk refuses commands as busy, but the client should learn the real reason.
-  const bool is_full =
-      outcome.fate == Fate::kRefused && outcome.why == Refusal::kBusy && stats_.disk_is_full();
+  const bool is_full = outcome.why == Refusal::kBusy && stats_.disk_is_full();
   const rpc::Status status = is_full ? status_of(fault::kDiskFull) : status_of(outcome);
   const bool is_elsewhere =
       route == RequestRoute::kThisMember && status == status_of(fault::kNoLeader);

@@ -19,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/identity.h"
 #include "env/executor.h"
 #include "runtime/common/runtime_observer.h"
 #include "runtime/runtime.h"

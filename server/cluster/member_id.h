@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/identity.h"
 #include "quorate/types.h"
 
 namespace quorate::server {

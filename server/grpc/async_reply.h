@@ -26,7 +26,7 @@
 #include <variant>
 #include <vector>
 
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "server/grpc/response_memory.h"
 #include "server/grpc/status.h"
 

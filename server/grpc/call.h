@@ -19,7 +19,7 @@
 #include <string_view>
 #include <vector>
 
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/time.h"
 #include "server/grpc/async_reply.h"
 #include "server/grpc/method_table.h"

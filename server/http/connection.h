@@ -17,7 +17,7 @@
 #include <string_view>
 
 #include "env/actor.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "server/http/buffered_stream.h"
 #include "server/http/fair_shares.h"
 #include "server/http/session.h"

@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "server/grpc/async_reply.h"
 #include "server/grpc/method_table.h"
 #include "server/http/headers.h"

@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "server/grpc/status.h"
 
 namespace quorate::http {

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "base/identity.h"
 #include "quorate/types.h"
 #include "server/config/serve_options.h"
 

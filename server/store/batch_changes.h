@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "server/store/key_value.h"
 #include "server/store/record_format.h"
 #include "server/store/storage_engine.h"

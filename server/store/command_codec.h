@@ -18,7 +18,7 @@
 #include <string_view>
 
 #include "base/result.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "server/store/command.h"
 
 namespace quorate::kv {

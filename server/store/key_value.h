@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 
 namespace quorate::kv {
 

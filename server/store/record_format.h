@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "base/result.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "server/store/key_value.h"
 
 namespace quorate::kv {

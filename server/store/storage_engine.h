@@ -25,7 +25,7 @@
 
 #include <absl/functional/function_ref.h>
 #include "base/result.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 
 namespace quorate::kv {
 

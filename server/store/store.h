@@ -19,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/prefix_machine.h"
 #include "base/result.h"
 #include "quorate/state_machine.h"
 #include "quorate/types.h"
@@ -38,7 +39,7 @@
 
 namespace quorate::kv {
 
-class Store final : public StateMachine {
+class Store final : public StateMachine, public PrefixMachine {
  public:
   // `listener` must outlive the store, and can be null. `version` is the newest version of commands
   // that the store supports. Only tests of rolling upgrades change it.

@@ -1,4 +1,4 @@
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 
 #include <cstring>
 #include <new>

@@ -8,7 +8,7 @@
 #include <cstring>
 #include <string_view>
 
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/time.h"
 #include "quorate/types.h"
 

@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 
 namespace quorate {
 

@@ -204,7 +204,7 @@ quorate_status status_of_fate(const Outcome& outcome) {
     case Fate::kDone:
       return QUORATE_OK;
     case Fate::kRefused:
-      return status_of_refusal(outcome.why);
+      return status_of_refusal(outcome.why.value());
     case Fate::kFailed:
       return QUORATE_NO_EFFECT;
     case Fate::kUnknown:

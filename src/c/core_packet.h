@@ -12,7 +12,7 @@
 #include <string>
 
 #include "base/result.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/raft/message.h"
 #include "raft/using_raft.h"
 

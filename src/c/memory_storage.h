@@ -15,7 +15,7 @@
 #include <utility>
 
 #include "base/result.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/output.h"
 #include "wire/whole_state.h"

@@ -132,12 +132,12 @@ TEST_F(RemoteClientTest, ACallEndsAtItsDeadlineOrWhenItIsCancelled) {
 TEST_F(RemoteClientTest, TheToolCanWaitUntilANewMemberIsAVoter) {
   members_ = {new_member(1)};
   NodeOptions options = options_of(members_[0], Start::kNewCluster);
-  options.client_address = new_member(0).address;
-  options.clients_manage_members = true;
+  options.client_port.address = new_member(0).address;
+  options.client_port.manage_members = true;
   nodes_.emplace(NodeId{1}, open(options).value());
   members_.push_back(new_member(2));
   const auto send = [&](MembersAction action, std::chrono::milliseconds deadline) {
-    return send_members_request({.addresses = {options.client_address}, .deadline = deadline},
+    return send_members_request({.addresses = {options.client_port.address}, .deadline = deadline},
                                 {action, members_[1]})
         .done();
   };
@@ -165,7 +165,7 @@ TEST_F(RemoteClientTest, ACallbackCanDestroyItsClient) {
 }
 
 TEST_F(RemoteClientTest, AtTheLimitANewConnectionReplacesTheLongestIdleOne) {
-  begin_accounts([](NodeOptions& options, std::size_t) { options.max_clients = 2; });
+  begin_accounts([](NodeOptions& options, std::size_t) { options.client_port.max_clients = 2; });
   const sockaddr_in port{
       AF_INET, htons(env::Address::parse(client_ports_[0])->port), {htonl(INADDR_LOOPBACK)}, {}};
   std::array<int, 2> silent{};
@@ -181,33 +181,34 @@ TEST_F(RemoteClientTest, AtTheLimitANewConnectionReplacesTheLongestIdleOne) {
 
 TEST_F(RemoteClientTest, ClientsManageTheMembersOnlyIfTheNodeAllowsIt) {
   begin_accounts(
-      [](NodeOptions& options, std::size_t i) { options.clients_manage_members = i != 0; });
+      [](NodeOptions& options, std::size_t i) { options.client_port.manage_members = i != 0; });
   const auto send_to = [&](std::size_t i, MembersAction action) {
     return send_members_request({.addresses = {client_ports_[i]}, .deadline = 5min},
                                 {action, members_[2]});
   };
-  EXPECT_THAT(send_to(0, MembersAction::kRemove).detail, HasSubstr("clients_manage_members"));
+  EXPECT_THAT(send_to(0, MembersAction::kRemove).detail, HasSubstr("client_port.manage_members"));
   EXPECT_THAT(send_to(1, MembersAction::kList).result,
               HasSubstr("n3 " + members_[2].address + " voter"));
 }
 
 TEST_F(RemoteClientTest, APortWithTlsAcceptsOnlyClientsWithACertificate) {
   const TlsFiles files = certificate_of("n");
-  begin_accounts([&](NodeOptions& options, std::size_t) { options.client_tls = files; });
+  begin_accounts([&](NodeOptions& options, std::size_t) { options.client_port.tls = files; });
   const Client<Account> trusted{client_ports_, {.deadline = 5min, .tls = files}};
   EXPECT_EQ(*trusted.call(Deposit{1}).get(), 1);
   EXPECT_FALSE(Client<Account>{client_ports_}.call(GetBalance{}, {.deadline = 300ms}).get());
 
   NodeOptions unprotected = account_options(0);
-  unprotected.tls = std::exchange(unprotected.client_tls, {});
-  EXPECT_THAT(quorate::open<Account>(unprotected).error().message, HasSubstr("client_tls: empty"));
+  unprotected.tls = std::exchange(unprotected.client_port.tls, {});
+  EXPECT_THAT(quorate::open<Account>(unprotected).error().message,
+              HasSubstr("client_port.tls: empty"));
 }
 
 // Eve knows every byte that Ann has sent. Her node has no TLS, so that the test can send any bytes.
 TEST_F(RemoteClientTest, AnotherClientCannotUseOrCloseASession) {
   const TlsFiles files = certificate_of("node");
   begin_accounts([&](NodeOptions& options, std::size_t i) {
-    options.client_tls = i == 0 ? files : TlsFiles{};
+    options.client_port.tls = i == 0 ? files : TlsFiles{};
   });
   const Client<Account> ann{{client_ports_[0]}, {.deadline = 5min, .tls = certificate_of("ann")}};
   const Index index = ann.call(Deposit{5}).get().outcome.position.index;
@@ -345,16 +346,16 @@ TEST_F(RemoteClientTest, ANewNodeRefusesAnEarlyCommandOfANewClient) {
 
 TEST_F(RemoteClientTest, AProgramAuthorizesRequestsByTheCertificate) {
   NodeOptions options = single_node();
-  options.clients_manage_members = true;
-  options.authorize = [](const ClientCall& call) {
+  options.client_port.manage_members = true;
+  options.client_port.authorize = [](const ClientCall& call) {
     if (call.as<SellSeat>() != nullptr) {
       throw std::runtime_error{"no rule"};
     }
     const auto* hold = call.as<HoldSeat>();
     return call.client == (hold != nullptr ? hold->user : "admin");
   };
-  EXPECT_THAT(quorate::open<Seat>(options).error().message, HasSubstr("set `client_tls`"));
-  options.client_tls = certificate_of("node");
+  EXPECT_THAT(quorate::open<Seat>(options).error().message, HasSubstr("set `client_port.tls`"));
+  options.client_port.tls = certificate_of("node");
   const auto seat = quorate::open<Seat>(options).value();
   const TlsFiles files = certificate_of("ann");
   const Client<Seat> ann{client_ports_, {.deadline = 5min, .tls = files}};

@@ -17,7 +17,7 @@
 
 #include "base/result.h"
 #include "env/address.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 
 namespace quorate::env {
 

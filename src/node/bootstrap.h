@@ -12,6 +12,7 @@
 
 #include <string>
 
+#include "base/identity.h"
 #include "base/result.h"
 #include "env/env.h"
 #include "quorate/options.h"

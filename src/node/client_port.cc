@@ -162,32 +162,35 @@ ClientPort::ClientPort(env::Env& env, NodeImplementation& node, const NodeOption
       node_(node),
       limits_(limits),
       layer_(std::move(layer)),
-      max_clients_(options.max_clients),
-      clients_manage_members_(options.clients_manage_members),
-      authorize_(options.authorize) {}
+      max_clients_(options.client_port.max_clients),
+      clients_manage_members_(options.client_port.manage_members),
+      authorize_(options.client_port.authorize) {}
 
 ClientPort::~ClientPort() { end(); }
 
 Result<std::unique_ptr<ClientPort>> ClientPort::open(env::Env& env, const NodeOptions& options,
                                                      NodeImplementation& node, NodeTls& tls,
                                                      const ClientPortLimits& limits) {
-  if (options.client_address.empty()) {
+  if (options.client_port.address.empty()) {
     return std::unique_ptr<ClientPort>{};
   }
-  if (!options.tls.certificate.empty() && options.client_tls.certificate.empty()) {
-    return invalid("client_tls: empty, although `tls` is set; every program could send commands");
-  }
-  if (options.authorize && options.client_tls.certificate.empty()) {
+  if (!options.tls.certificate.empty() && options.client_port.tls.certificate.empty()) {
     return invalid(
-        "authorize: set `client_tls` as well, because certificates identify the clients");
+        "client_port.tls: empty, although `tls` is set; every program could send commands");
   }
-  if (options.max_clients == 0) {
-    return invalid("max_clients: 0; leave `client_address` empty if the node has no clients");
+  if (options.client_port.authorize && options.client_port.tls.certificate.empty()) {
+    return invalid(
+        "client_port.authorize: set `client_port.tls` as well, because certificates identify the "
+        "clients");
   }
-  const auto address = env::Address::parse(options.client_address);
-  auto layer = tls.open("client_tls", options.client_tls, kClientProtocol);
+  if (options.client_port.max_clients == 0) {
+    return invalid(
+        "client_port.max_clients: 0; leave `client_port.address` empty if the node has no clients");
+  }
+  const auto address = env::Address::parse(options.client_port.address);
+  auto layer = tls.open("client_port.tls", options.client_port.tls, kClientProtocol);
   if (!address) {
-    return invalid("client_address: " + address.error().message);
+    return invalid("client_port.address: " + address.error().message);
   }
   QUORATE_RETURN_IF_ERROR(layer);
   std::unique_ptr<ClientPort> port{
@@ -197,7 +200,7 @@ Result<std::unique_ptr<ClientPort>> ClientPort::open(env::Env& env, const NodeOp
     auto opened = self->actor_->listen(
         at, [self](std::unique_ptr<env::Stream> stream) { self->accept(std::move(stream)); });
     if (!opened) {
-      done(invalid("client_address: " + opened.error().message));
+      done(invalid("client_port.address: " + opened.error().message));
       return;
     }
     self->listener_ = std::move(*opened);
@@ -313,7 +316,7 @@ std::optional<Outcome> ClientPort::refusal_for(const ClientCall& call,
   return refused(Refusal::kForbidden,
                  "the client \"" + std::string{call.client} + "\" may not send " +
                      std::string{name} + "; " +
-                     (permitted ? "use a certificate that NodeOptions::authorize permits"
+                     (permitted ? "use a certificate that client_port.authorize permits"
                                 : permitted.error().message));
 }
 
@@ -394,7 +397,7 @@ void ClientPort::serve(std::uint64_t caller, std::string_view client, const Clie
     } else {
       respond(refused(Refusal::kInvalid,
                       "this node does not let clients manage its members; set "
-                      "NodeOptions::clients_manage_members"));
+                      "client_port.manage_members"));
     }
     return;
   }
@@ -436,7 +439,7 @@ void ClientPort::serve_query(const ClientRequest& request, RequestRoute route, b
     }
     node_.read_until(group, {.deadline = kMaxWaitAtPort, .min_index = first.position.index.next()},
                      [respond, respond_if_new](const Outcome& read, const StateMachine* machine) {
-                       if (read.fate == Fate::kRefused && read.why == Refusal::kTimedOut) {
+                       if (read.why == Refusal::kTimedOut) {
                          respond(done_at({}));
                          return true;
                        }

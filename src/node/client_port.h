@@ -34,7 +34,7 @@ struct ClientPortLimits {
 
 class ClientPort {
  public:
-  // Listens at NodeOptions::client_address. Returns null if this option is empty. Until begin(),
+  // Listens at ClientPortOptions::address. Returns null if this option is empty. Until begin(),
   // the port closes all new connections.
   static Result<std::unique_ptr<ClientPort>> open(env::Env& env, const NodeOptions& options,
                                                   NodeImplementation& node, NodeTls& tls,

@@ -21,8 +21,8 @@ class ClientPortTest : public TypedApiTest {
   // Opens a port whose node has no groups, and so refuses each request as not ready.
   void open_port(const ClientPortLimits& limits, std::size_t max_clients = 100) {
     NodeOptions options;
-    options.client_address = address_;
-    options.max_clients = max_clients;
+    options.client_port.address = address_;
+    options.client_port.max_clients = max_clients;
     auto opened = ClientPort::open(port_env_, options, *closed_node_, tls_, limits);
     port_ = std::move(opened.value());
     port_->begin();

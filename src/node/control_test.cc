@@ -277,7 +277,7 @@ TEST_F(ControlTest, AGroupIsRemovedWithItsData) {
   accounts_.erase(0);
   ASSERT_TRUE(node->stop());
   NodeOptions options = account_options(0);
-  options.client_address = "";
+  options.client_port.address = "";
   node = quorate::open<Account>(options).value().node();
   EXPECT_TRUE(node->status().get().value().empty()) << "a restart has created the group again";
   EXPECT_THAT(node->create(kFirstGroup, members_).get().detail, HasSubstr("has existed before"));

@@ -5,7 +5,7 @@
 
 #include "node/node_implementation.h"
 #include "node/runtime_options.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "runtime/common/user_callback.h"
 
 namespace quorate {

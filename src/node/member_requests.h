@@ -1,5 +1,5 @@
 // The requests of the tool `quorate members`, which lists and changes the members of any program
-// through its client port (NodeOptions::clients_manage_members).
+// through its client port (ClientPortOptions::manage_members).
 #pragma once
 
 #include <chrono>

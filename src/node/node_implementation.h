@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/identity.h"
 #include "base/result.h"
 #include "env/env.h"
 #include "env/mutex.h"

@@ -227,15 +227,15 @@ Result<NodeOptions> options_from_arguments(int count, const char* const* argumen
     } else if (words[i] == "--from" && i + 1 < words.size()) {
       options.initial_snapshot = words[++i];
     } else if (words[i] == "--manage") {
-      options.clients_manage_members = true;
+      options.client_port.manage_members = true;
     } else if (words[i] == "--listen" && i + 1 < words.size()) {
       options.listen = words[++i];
     } else if (words[i] == "--clients" && i + 1 < words.size()) {
-      options.client_address = words[++i];
+      options.client_port.address = words[++i];
     } else if ((words[i] == "--tls" || words[i] == "--client-tls") && i + 2 < words.size()) {
       const std::string name = words[i + 1] + "/" + words[i + 2];
       // Without this variable, g++ 12 crashes with -O1.
-      TlsFiles& files = words[i] == "--tls" ? options.tls : options.client_tls;
+      TlsFiles& files = words[i] == "--tls" ? options.tls : options.client_port.tls;
       files = {name + ".pem", name + ".key", words[i + 1] + "/ca.pem"};
       i += 2;
     } else if (words[i].starts_with('-')) {

@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/identity.h"
 #include "base/result.h"
 #include "env/env.h"
 #include "quorate/options.h"

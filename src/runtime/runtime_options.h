@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "base/identity.h"
 #include "base/result.h"
 #include "env/env.h"
 #include "quorate/options.h"

@@ -126,10 +126,9 @@ NodeOptions SimulatedMember::node_options() {
   options.members = first_members_;
   options.start = start_;
   options.groups = {kFirstGroup};
-  options.listen = options.client_address = "";
-  options.tls = options.client_tls = {};
-  options.authorize = nullptr;
-  options.clients_manage_members = false;
+  options.listen = "";
+  options.tls = {};
+  options.client_port = {};
   options.compare_every = 0;  // the checker compares the members after each command
   options.on_event = [this, of_program = options.on_event](const NodeEvent& event) {
     if (machine_.down()) {

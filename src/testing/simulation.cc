@@ -286,7 +286,7 @@ void Simulation::add_counts(std::map<std::string, std::size_t>& counts) const {
   for (const SentRequest& request : requests_) {
     const Outcome outcome = request.outcome.value_or(Outcome{});
     ++counts[request.command.name + ": " +
-             (outcome.fate == Fate::kRefused ? describe(outcome.why) : describe(outcome.fate))];
+             (outcome.why ? describe(*outcome.why) : describe(outcome.fate))];
   }
 }
 

@@ -30,7 +30,7 @@
 #include <string_view>
 
 #include "base/result.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "transport/frame_body.h"
 
 namespace quorate::net {

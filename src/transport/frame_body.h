@@ -6,7 +6,7 @@
 #include <span>
 #include <vector>
 
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 
 namespace quorate::net {
 

@@ -17,8 +17,9 @@
 #include <optional>
 #include <string>
 
+#include "base/identity.h"
 #include "base/result.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/types.h"
 #include "transport/channel_kind.h"
 

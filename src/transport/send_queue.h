@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/ring.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "transport/frame.h"
 
 namespace quorate::net {

@@ -23,10 +23,11 @@
 #include <string>
 #include <vector>
 
+#include "base/identity.h"
 #include "base/random.h"
 #include "base/result.h"
 #include "env/env.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/time.h"
 #include "quorate/types.h"
 #include "transport/channel_kind.h"

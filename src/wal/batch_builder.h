@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/raft/codec.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"

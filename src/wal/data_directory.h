@@ -15,6 +15,7 @@
 #include <string>
 #include <utility>
 
+#include "base/identity.h"
 #include "base/result.h"
 #include "env/files.h"
 #include "wal/format.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "wal/little_endian.h"
 #include "wire/checksum.h"
 #include "wire/schema.h"

@@ -25,6 +25,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/identity.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
 #include "quorate/types.h"

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "base/ring.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
 #include "wal/format.h"

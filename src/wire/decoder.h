@@ -20,7 +20,7 @@
 
 #include "base/result.h"
 #include "base/spare_references.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/types.h"
 
 namespace quorate::wire {

@@ -23,7 +23,7 @@
 #include <variant>
 #include <vector>
 
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/types.h"
 #include "wire/writer.h"
 

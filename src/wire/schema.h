@@ -8,7 +8,7 @@
 #include <cstdint>
 
 #include "base/varint.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
 #include "quorate/raft/message.h"

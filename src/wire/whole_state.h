@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
 #include "raft/using_raft.h"

@@ -5,7 +5,7 @@
 #include <fstream>
 #include <string>
 
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 
 namespace quorate::wire::testing {
 

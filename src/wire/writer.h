@@ -10,7 +10,7 @@
 
 #include "base/little_endian.h"
 #include "base/varint.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "wire/checksum.h"
 
 namespace quorate::wire {

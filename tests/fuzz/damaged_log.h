@@ -18,6 +18,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/identity.h"
 #include "env/sim/disk.h"
 #include "wal/wal.h"
 

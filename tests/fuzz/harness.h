@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "wire/checksum.h"
 
 namespace quorate::fuzz {

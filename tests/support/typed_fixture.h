@@ -81,7 +81,7 @@ class TypedApiTest : public ApiTest {
     NodeOptions options = options_of(members_[i], Start::kNewCluster);
     options.forward = true;
     options.request_deadline = std::chrono::minutes{1};
-    options.client_address = client_ports_[i];
+    options.client_port.address = client_ports_[i];
     if (adjust_) {
       adjust_(options, i);
     }

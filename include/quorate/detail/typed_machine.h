@@ -379,7 +379,7 @@ template <class T>
 Response<T> decode_response(Outcome&& outcome) {
   if (outcome.done()) {
     try {
-      return {{Fate::kDone, outcome.position, {}, outcome.why, outcome.leader, {}},
+      return {{Fate::kDone, outcome.position, {}, {}, outcome.leader, {}},
               std::optional<T>{std::in_place, ValueReader{outcome.result}.next<T>()}};
     } catch (const DecodingError& error) {
       outcome.detail = std::string{"its result cannot be decoded: "} + error.what();

@@ -54,8 +54,8 @@
 #include <span>
 #include <string>
 
-#include "quorate/bytes.h"
 #include "quorate/export.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/raft/entry.h"
 #include "quorate/raft/message.h"
 #include "quorate/result.h"

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "quorate/bytes.h"
 #include "quorate/export.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/raft/entry.h"
 #include "quorate/result.h"
 #include "quorate/types.h"

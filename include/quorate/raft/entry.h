@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <string>
 
-#include "quorate/bytes.h"
 #include "quorate/export.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/types.h"
 
 namespace quorate::raft {

@@ -7,13 +7,13 @@
 #include <variant>
 #include <vector>
 
-#include "quorate/bytes.h"
 #include "quorate/export.h"
 #include "quorate/outcome.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/message.h"
+#include "quorate/raft/types.h"
 #include "quorate/result.h"
-#include "quorate/types.h"
 
 namespace quorate::raft {
 

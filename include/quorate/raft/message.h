@@ -16,7 +16,7 @@
 #include "quorate/export.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
-#include "quorate/types.h"
+#include "quorate/raft/types.h"
 
 namespace quorate::raft {
 

@@ -15,8 +15,8 @@
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
 #include "quorate/raft/message.h"
+#include "quorate/raft/types.h"
 #include "quorate/time.h"
-#include "quorate/types.h"
 
 namespace quorate::raft {
 

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 
+#include "base/identity.h"
 #include "env/sim/tls.h"
 #include "lab/sim/runtime/cluster.h"
 #include "lab/sim/runtime/cluster_observer.h"

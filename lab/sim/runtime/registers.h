@@ -16,9 +16,9 @@
 
 #include "env/files.h"
 #include "lab/sim/linearizable.h"
-#include "quorate/bytes.h"
 #include "quorate/detail/timed_machine.h"
 #include "quorate/memory_machine.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/session.h"
 
 namespace quorate::simenv {

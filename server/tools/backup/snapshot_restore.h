@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "base/identity.h"
 #include "base/result.h"
 #include "env/env.h"
 #include "quorate/raft/configuration.h"

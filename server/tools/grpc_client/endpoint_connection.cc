@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 
 namespace quorate::client {
 namespace {

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/identity.h"
 #include "base/result.h"
 #include "env/files.h"
 #include "server/store/store.h"

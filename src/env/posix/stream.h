@@ -16,7 +16,7 @@
 #include "env/posix/dns_lookup.h"
 #include "env/posix/reactor.h"
 #include "env/stream.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 
 namespace quorate::env {
 

@@ -12,7 +12,7 @@
 #include "env/sim/event_queue.h"
 #include "env/sim/network.h"
 #include "env/sim/simulated_actor.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 
 namespace quorate::simenv {
 

@@ -19,7 +19,7 @@
 #include "env/stream.h"
 #include "env/tls/credentials.h"
 #include "env/worker.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 
 namespace quorate::tls {
 

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "runtime/common/actor_limits.h"
 #include "runtime/common/request_outcome.h"
 

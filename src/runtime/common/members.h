@@ -16,7 +16,7 @@
 
 #include "base/result.h"
 #include "env/actor.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/types.h"
 #include "raft/using_raft.h"

@@ -15,7 +15,15 @@ constexpr std::uint8_t last_of(Refusal) {
 
 void layout(auto& io, Is<Outcome> auto& v) {
   io("fate", v.fate);
-  io("why", v.why);
+  Refusal why = v.why.value_or(Refusal{});  // has a meaning only in a refusal
+  io("why", why);
+  if constexpr (requires { io.fail(""); }) {
+    if (v.fate == Fate::kRefused) {
+      v.why = why;
+    } else if (why != Refusal{}) {
+      io.fail("a reason without a refusal");
+    }
+  }
   io("position", v.position);
   io("leader", v.leader);
   io("result", v.result);

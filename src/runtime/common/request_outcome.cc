@@ -20,8 +20,8 @@ const char* describe(Fate fate) {
 
 std::string describe(const Outcome& outcome) {
   std::string text = describe(outcome.fate);
-  if (outcome.fate == Fate::kRefused) {
-    text += std::string{": "} + describe(outcome.why);
+  if (outcome.why) {
+    text += std::string{": "} + describe(*outcome.why);
     if (outcome.leader != kNoNode) {
       text += ", n" + std::to_string(outcome.leader.value()) + " leads";
     }

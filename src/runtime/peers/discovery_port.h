@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/identity.h"
 #include "base/result.h"
 #include "env/env.h"
 #include "env/notification.h"

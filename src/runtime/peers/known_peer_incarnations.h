@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/identity.h"
 #include "base/result.h"
 #include "env/files.h"
 #include "quorate/types.h"

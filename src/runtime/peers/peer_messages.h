@@ -32,8 +32,8 @@
 #include <vector>
 
 #include "base/result.h"
-#include "quorate/bytes.h"
 #include "quorate/outcome.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/raft/entry.h"
 #include "quorate/raft/message.h"
 #include "quorate/types.h"

@@ -27,8 +27,8 @@
 #include <string_view>
 #include <utility>
 
-#include "quorate/bytes.h"
 #include "quorate/outcome.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/time.h"
 #include "quorate/types.h"
 #include "runtime/common/request_outcome.h"

@@ -13,7 +13,7 @@
 
 #include "base/assert.h"
 #include "env/actor.h"
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/time.h"
 #include "quorate/types.h"
 #include "runtime/common/members.h"

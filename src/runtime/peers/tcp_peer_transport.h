@@ -8,6 +8,7 @@
 #include <set>
 #include <string>
 
+#include "base/identity.h"
 #include "env/env.h"
 #include "runtime/common/runtime_event.h"
 #include "runtime/peers/known_peer_incarnations.h"

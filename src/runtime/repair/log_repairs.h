@@ -33,7 +33,7 @@
 #include <utility>
 #include <vector>
 
-#include "quorate/bytes.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
 #include "quorate/time.h"

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/overloaded.h"
+#include "base/prefix_machine.h"
 #include "quorate/detail/timed_machine.h"
 #include "raft/shared_entries.h"
 #include "runtime/common/user_callback.h"
@@ -38,6 +39,17 @@ Result<SnapshotMeta> persisted_state(StateMachine& machine) {
   const auto position = call_user_code("persisted()", [&] { return machine.persisted(); });
   QUORATE_RETURN_IF_ERROR(position);
   return decode_applied_state(position.value());
+}
+
+// Applies the first commands, or all of them, and returns their number.
+Result<std::size_t> apply_prefix(StateMachine& machine, std::span<const Command> commands,
+                                 const PrefixMachine::PositionAfter& position_after,
+                                 std::vector<Result<std::string>>& results) {
+  if (auto* const partial = dynamic_cast<PrefixMachine*>(&machine)) {
+    return partial->apply_prefix(commands, position_after, results);
+  }
+  QUORATE_RETURN_IF_ERROR(machine.apply(commands, position_after(commands.size()), results));
+  return commands.size();
 }
 
 }  // namespace
@@ -234,7 +246,7 @@ bool Applier::apply_commands(GroupId group, GroupState& state, std::vector<Comma
   std::vector<Result<std::string>> results;
   results.reserve(commands.size());
   std::span<const Command> rest{commands};
-  const StateMachine::PositionAfter position_after = [&at, &rest](std::size_t count) {
+  const PrefixMachine::PositionAfter position_after = [&at, &rest](std::size_t count) {
     if (count == rest.size()) {
       return encode_applied_state(at);
     }
@@ -247,7 +259,7 @@ bool Applier::apply_commands(GroupId group, GroupState& state, std::vector<Comma
     results.clear();
     const Instant since = env_.now();
     const Result<std::size_t> count = call_user_code("apply()", [&] {
-      return state.open_machine.machine->apply_prefix(rest, position_after, results);
+      return apply_prefix(*state.open_machine.machine, rest, position_after, results);
     });
     report_work(MachineWork::kApply, since);
     if (!count || *count != results.size()) {

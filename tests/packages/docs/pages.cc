@@ -257,14 +257,14 @@ void authorizes() {
   NodeOptions options;
 #include "authorization-2.inc"
   const Lock lock{"ann/door", 1s};
-  expect(options.authorize({"ann", kFirstGroup, &lock, &typeid(Lock)}));
-  expect(!options.authorize({"bob", kFirstGroup, &lock, &typeid(Lock)}));
-  expect(!options.authorize({"ann", kFirstGroup}));
+  expect(options.client_port.authorize({"ann", kFirstGroup, &lock, &typeid(Lock)}));
+  expect(!options.client_port.authorize({"bob", kFirstGroup, &lock, &typeid(Lock)}));
+  expect(!options.client_port.authorize({"ann", kFirstGroup}));
 }
 
 void follows_a_feed() {
   NodeOptions options = alone_in("feed");
-  options.client_address = addresses[1];
+  options.client_port.address = addresses[1];
   const auto feed = open<Feed>(options).value();
   expect(feed.propose(Post{"hello"}).get().outcome);
   expect(follow(Client<Feed>{{addresses[1]}}, {.deadline = 3s}) == 1);

@@ -118,7 +118,7 @@ class LibraryCluster {
     NodeOptions options;
     options.directory = "/data";
     options.address = name + ":7000";
-    options.client_address = name + ":7001";
+    options.client_port.address = name + ":7001";
     options.members = {{NodeId{1}, "n1:7000"}, {NodeId{2}, "n2:7000"}, {NodeId{3}, "n3:7000"}};
     options.start = start;
     options.forward = true;

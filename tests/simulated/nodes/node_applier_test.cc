@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/prefix_machine.h"
 #include "env/posix/files.h"
 #include "runtime/workers/applied_state.h"
 #include "tests/support/immediate_env.h"
@@ -11,7 +12,7 @@ namespace quorate {
 namespace {
 
 // Executes at most two commands in each call, and records them with their position.
-class TwoAtATime final : public StateMachine {
+class TwoAtATime final : public StateMachine, public PrefixMachine {
  public:
   explicit TwoAtATime(std::vector<std::string>& steps) : steps_(steps) {}
 

@@ -10,6 +10,8 @@
 
 #include "simulated_nodes.h"
 
+#include "base/prefix_machine.h"
+
 namespace quorate {
 namespace {
 
@@ -19,7 +21,7 @@ using ::testing::Each;
 using ::testing::ElementsAre;
 
 // Fails at a command that contains `poison`, after it has applied the earlier ones.
-class PoisonedRegisters final : public Registers {
+class PoisonedRegisters final : public Registers, public PrefixMachine {
  public:
   using Registers::Registers;
   Result<void> apply(std::span<const Command> batch, std::string_view position,

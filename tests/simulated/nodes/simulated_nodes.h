@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/identity.h"
 #include "env/sim/world.h"
 #include "lab/sim/runtime/registers.h"
 #include "runtime/runtime.h"

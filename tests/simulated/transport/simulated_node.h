@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/identity.h"
 #include "env/sim/test_program.h"
 #include "transport/transport.h"
 

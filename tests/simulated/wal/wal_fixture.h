@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/identity.h"
 #include "env/files.h"
 #include "env/sim/disk.h"
 #include "wal/data_directory.h"
