@@ -55,7 +55,7 @@ struct RuntimeOptions {
   // if the leader refuses connections (PeerTracker::on_connect_failed). Requires: no read leases.
   bool campaigns_early = false;
   // The commands of this node take effect in the order of the calls of Runtime::propose(). If this
-  // is false, no command waits for another one, and none is refused because of the order.
+  // is false, a command that a leader has not accepted is sent again, whatever has overtaken it.
   bool keeps_command_order = true;
   wal::WalOptions log;
   SnapshotPolicy snapshots;

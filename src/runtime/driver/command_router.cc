@@ -17,6 +17,9 @@ namespace {
 // How often the router looks at commands that wait. A new leader receives them immediately.
 constexpr Duration kBetweenChecks = std::chrono::milliseconds{25};
 
+// Returns whether a leader that refuses commands for this reason may accept them later in its term.
+bool is_passing(Refusal why) { return why == Refusal::kTransferring || why == Refusal::kNotReady; }
+
 Outcome response_of(const Appended& appended) {
   std::string count;
   wire::append(count, appended.count);
@@ -95,15 +98,25 @@ void CommandRouter::submit(Replica& replica) {
     }
     return batch.empty();
   });
-  while (!queue.waiting.empty() && waiting_ > context_.limits.max_requests) {
-    end_waiting(queue.waiting.back(),
-                refused(Refusal::kBusy, "too many commands wait for a leader"));
-    queue.waiting.pop_back();
-  }
+  refuse_excess(queue);
   if (queue.empty()) {
     queues_.erase(found);
   } else {
     check_soon();
+  }
+}
+
+// Refuses the newest commands of the group while too many commands wait on this node.
+void CommandRouter::refuse_excess(Queue& queue) {
+  while (!queue.waiting.empty() && waiting_ > context_.limits.max_requests) {
+    CommandBatch& newest = queue.waiting.back();
+    const std::size_t excess = std::min(newest.size(), waiting_ - context_.limits.max_requests);
+    CommandBatch kept = newest.take_first(newest.size() - excess);
+    end_waiting(newest, refused(Refusal::kBusy, "too many commands wait for a leader"));
+    newest = std::move(kept);
+    if (newest.empty()) {
+      queue.waiting.pop_back();
+    }
   }
 }
 
@@ -159,7 +172,7 @@ bool CommandRouter::awaits_old_leader(const Queue& queue, Term term) const {
 
 // Sends the first waiting batch to the leader. Returns false if it must continue to wait.
 bool CommandRouter::forward_first(Queue& queue, NodeId leader, Term term) {
-  if (term == queue.refused_in || term == queue.unreachable_in) {
+  if (term == queue.refused_in || term == queue.paused_in) {
     return false;
   }
   const CommandBatch& batch = queue.waiting.front();
@@ -168,11 +181,17 @@ bool CommandRouter::forward_first(Queue& queue, NodeId leader, Term term) {
   const std::uint64_t id = ++last_id_;
   const bool is_sent = forwarder_.send_commands(
       leader,
-      {0, key.group, term, key.is_timed, key.min_version, {commands.begin(), commands.end()}},
+      {0,
+       key.group,
+       term,
+       key.is_timed,
+       key.min_version,
+       {commands.begin(), commands.end()},
+       context_.keeps_command_order},
       batch.latest_deadline(),
       [this, group = key.group, id](const Outcome& outcome) { on_response(group, id, outcome); });
   if (!is_sent) {
-    queue.unreachable_in = term;
+    queue.paused_in = term;
     return false;
   }
   queue.sent.push_back({take_waiting(queue, batch.size()), term, id});
@@ -194,7 +213,9 @@ void CommandRouter::on_response(GroupId group, std::uint64_t id, const Outcome& 
   }
   if (is_temporary_there(outcome)) {
     take_back(queue, sent);
-    check_now();
+    if (Replica* replica = groups_.find(group)) {
+      groups_.schedule(*replica);
+    }
     return;
   }
   CommandBatch batch = std::move(sent->batch);
@@ -210,11 +231,18 @@ void CommandRouter::on_response(GroupId group, std::uint64_t id, const Outcome& 
   }
 }
 
-// Handles a batch that a leader has passed back, and the later batches that this leader has
-// received. None of them has an effect.
+// Handles a batch that a leader has passed back. If the order counts, the later batches that this
+// leader has received have no effect either. Otherwise, the leader may soon accept commands again.
 void CommandRouter::take_back(Queue& queue, std::list<SentBatch>::iterator refused_batch) {
   const Term term = refused_batch->term;
-  const bool has_lost_place = context_.keeps_command_order && term < queue.term;
+  if (!context_.keeps_command_order) {
+    waiting_ += refused_batch->batch.size();
+    queue.waiting.push_back(std::move(refused_batch->batch));
+    queue.sent.erase(refused_batch);
+    queue.paused_in = std::max(queue.paused_in, term);
+    return;
+  }
+  const bool has_lost_place = term < queue.term;
   queue.refused_in = std::max(queue.refused_in, term);
   const auto later = queue.waiting.begin();
   for (auto sent = refused_batch; sent != queue.sent.end() && sent->term == term;
@@ -282,11 +310,12 @@ void CommandRouter::append_received(Replica& replica, Queue& queue) {
     const auto* refusal = std::get_if<Refused>(&answer);
     if (refusal == nullptr) {
       respond(from, message.number, response_of(std::get<Appended>(answer)));
-    } else if (refusal->why != Refusal::kTransferring && refusal->why != Refusal::kNotReady) {
+    } else if (!message.keeps_order || !is_passing(refusal->why)) {
       respond(from, message.number, refused(refusal->why, refusal->detail, refusal->leader));
-    } else if (deadline <= turn_.now) {
+    } else if (refusal->why == Refusal::kNotReady && deadline <= turn_.now) {
+      // The core ends a transfer in time, but a membership change can last without a limit.
       respond(from, message.number,
-              refused(Refusal::kBusy, "a transfer or a membership change has not ended in time"));
+              refused(Refusal::kBusy, "a membership change has not ended in time"));
     } else {
       return;  // this member may still append the batch in this term
     }
@@ -318,7 +347,7 @@ void CommandRouter::check_queues() {
     for (; rejection && !queue.received.empty(); queue.received.pop_front()) {
       respond(queue.received.front().from, queue.received.front().message.number, *rejection);
     }
-    queue.unreachable_in = {};
+    queue.paused_in = {};
     if (!rejection && !(queue.waiting.empty() && queue.received.empty())) {
       groups_.schedule(*groups_.find(group));
     }

@@ -1,19 +1,22 @@
 // CommandRouter: takes batches of commands to the leader of their group, which can be this member.
 //
-//     waiting --+--> appended here --------------------------+--> Replica::await()
-//        ^      +--> forwarded --+--> appended by the leader-+
-//        '-----------------------+ refused
+//     waiting --+--> appended here ---------------------------+--> Replica::await()
+//        ^      +--> forwarded --+--> appended by the leader -+
+//        '-----------------------+ passed back, for another leader
 //
 // The commands that this node proposes to a group take effect in their order (ADR 43):
 //
 // 1. Batches leave the queue of their group in order, and a connection keeps this order.
 // 2. Only the leader of the term in which a batch was sent may append it. So a delayed batch cannot
 //    follow a batch of a later term in the log.
-// 3. A leader that will accept commands again, for example after a failed transfer, holds a batch
-//    back instead of refusing it. So if it passes a batch back, it also appends no later batch in
+// 3. A leader that may accept commands again, for example after a failed transfer, holds a batch
+//    instead of passing it back. So if it passes a batch back, it also appends no later batch in
 //    this term. The sender returns all of them to its queue, and waits for the next leader.
 // 4. A batch that is passed back after a later one has gone to another leader is not sent again. To
 //    make this rare, the sender waits for the responses of the old leader while that one is alive.
+//
+// Other refusals, such as Refusal::kBusy, go to the callers, and only leave a gap in the order.
+// Without RuntimeOptions::keeps_command_order, the rules 3 and 4 do not apply.
 #pragma once
 
 #include <cstddef>
@@ -71,12 +74,13 @@ class CommandRouter {
     Term term;
     Instant responses_until;  // how long the leader of a later term waits for its responses
     Term refused_in;          // the leader of this term appends no more commands
-    Term unreachable_in;      // the leader of this term is not tried again before the next check
+    Term paused_in;           // the leader of this term is not tried again before the next check
   };
 
   [[nodiscard]] std::optional<Outcome> rejection_for(const BatchKey& key) const;
   void append_received(Replica& replica, Queue& queue);
   void respond(NodeId to, std::uint64_t number, Outcome outcome);
+  void refuse_excess(Queue& queue);
   std::optional<Outcome> submit_first(Replica& replica, Queue& queue);
   [[nodiscard]] bool awaits_old_leader(const Queue& queue, Term term) const;
   bool forward_first(Queue& queue, NodeId leader, Term term);

@@ -53,6 +53,11 @@ class CommandRouterTest : public DriverFixture {
     driver_->received(from, body);
     driver_->work();
   }
+  void persist() {
+    for (const wal::GroupWrite& write : std::exchange(workers_.writes, {})) {
+      inbox_.post(CoreEvent{kOne, Persisted{write.number}});
+    }
+  }
   void pass(Duration time) {
     env_.pass(time);
     driver_->work();
@@ -177,6 +182,16 @@ TEST_F(CommandRouterTest, AFailoverDoesNotWaitForTheOldLeaderWhoseRefusalIsThenF
   EXPECT_THAT(answers_, ElementsAre(Pair('a', StartsWith("refused: not leader"))));
 }
 
+TEST_F(CommandRouterTest, AMemberThatCampaignsDoesNotBeginTheWaitForTheOldLeaderAnew) {
+  persist();  // a member whose disk hangs does not campaign
+  propose("a");
+  pass(3 * Options{}.election_timeout);
+  ASSERT_EQ(driver_->find(kOne)->leader(), kNoNode);
+  propose("b");
+  hear_leader(kAnother, 2);
+  EXPECT_THAT(forwarded(), ElementsAre("n2 t1 a", "n3 t2 b"));
+}
+
 TEST_F(CommandRouterTest, ALostConnectionEndsTheWaitForTheOldLeader) {
   propose("a");
   hear_leader(kAnother, 2);
@@ -211,12 +226,14 @@ TEST_F(CommandRouterTest, EachForwardedCommandTimesOutAtItsOwnDeadline) {
 
 TEST_F(CommandRouterTest, TheNumberOfCommandsThatWaitForALeaderIsLimited) {
   context_.limits.max_requests = 2;
-  context_.limits.max_batch_commands = 2;
   SetUp();
   network_.is_connected = false;
-  propose("ab");
-  propose("c");
+  propose("a");
+  propose("bc");
   EXPECT_THAT(answers_, ElementsAre(Pair('c', StartsWith("refused: busy"))));
+  network_.is_connected = true;
+  pass(25ms);
+  EXPECT_THAT(forwarded(), ElementsAre("n2 t1 ab"));
 }
 
 TEST_F(CommandRouterTest, AFollowerPassesForwardedCommandsBack) {
@@ -240,15 +257,23 @@ TEST_F(UnorderedCommandsTest, NoCommandWaitsForTheOldLeaderAndRefusedOnesAreSent
   EXPECT_THAT(forwarded(), ElementsAre("n3 t2 a"));
 }
 
+TEST_F(UnorderedCommandsTest, ARefusalConcernsOnlyItsOwnBatchWhichReturnsToTheSameLeader) {
+  propose("a");
+  propose("b");
+  forwarded();
+  respond(kOther, "a", refused(Refusal::kTransferring, {}));
+  EXPECT_THAT(forwarded(), IsEmpty());
+  pass(25ms);
+  EXPECT_THAT(forwarded(), ElementsAre("n2 t1 a"));
+}
+
 // This node leads in term 2.
 class LeadingRouterTest : public CommandRouterTest {
  protected:
   void SetUp() override {
     CommandRouterTest::SetUp();
     hear(kOther, 1, TimeoutNow{});
-    for (const wal::GroupWrite& write : workers_.writes) {
-      inbox_.post(CoreEvent{kOne, Persisted{write.number}});
-    }
+    persist();
     hear(kOther, 2, VoteAnswer{true});
     ASSERT_EQ(status().role, Role::kLeader);
   }
@@ -286,8 +311,17 @@ TEST_F(LeadingRouterTest, ALeaderRefusesCommandsThatWereSentInAnEarlierTerm) {
 TEST_F(LeadingRouterTest, ATransferDoesNotOvertakeEarlierCommands) {
   ASSERT_TRUE(post_command("a", record(), RequestRoute::kThisMember));
   begin_transfer();
-  driver_->work();
+  propose("b", RequestRoute::kThisMember);
   EXPECT_EQ(driver_->find(kOne)->waiting(), 1U);
+  EXPECT_THAT(answers_, ElementsAre(Pair('b', StartsWith("refused")))) << "nor the other way round";
+}
+
+// The commands are then safe from a crash of this leader.
+TEST_F(LeadingRouterTest, ALeaderPassesCommandsWithoutAnOrderBackAtOnce) {
+  begin_transfer();
+  driver_->work();
+  receive(kOther, encode(ForwardedCommands{42, kOne, Term{2}, false, 0, {Bytes{}}, false}));
+  EXPECT_THAT(network_.last<PeerResponse>().outcome, IsRefused(Refusal::kTransferring));
 }
 
 TEST_F(LeadingRouterTest, ALeaderHoldsCommandsBackUntilItsTransferHasFailed) {

@@ -76,6 +76,12 @@ Instant RaftDriver::work() {
 }
 
 void RaftDriver::run_task(DriverTask& task) {
+  // A replica takes its commands after its events, so these requests would overtake earlier ones.
+  if (std::holds_alternative<ChangeMembershipTask>(task) ||
+      std::holds_alternative<TransferLeadershipTask>(task) ||
+      std::holds_alternative<StopDriver>(task)) {
+    run_scheduled_replicas();
+  }
   std::visit(Overloaded{[&](CommandBatch& it) { commands_.on_commands(it); },
                         [&](ReadTask& it) { reads_.on_read(it); },
                         [&](PeerRequestTask& it) { forwarder_.on_request_task(it); },

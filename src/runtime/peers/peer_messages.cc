@@ -122,6 +122,7 @@ static void layout(auto& io, Is<ForwardedCommands> auto& v) {
   io("is_timed", v.is_timed);
   io("min_version", v.min_version);
   io("commands", v.commands);
+  io("keeps_order", v.keeps_order);
   if constexpr (requires { io.fail(""); }) {
     if (v.commands.empty() || v.term == Term{}) {
       io.fail("the commands or their term are missing");

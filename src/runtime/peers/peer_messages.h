@@ -17,7 +17,7 @@
 //    13 response   number outcome                       the response to `request` or `commands`
 //    14 versions   count (group version)... reply       versions of the sender's state machines
 //    15 commands   number group term timed version      commands for the leader of this term
-//                  count bytes...
+//                  count bytes... ordered
 //
 // The type is one byte, and numbers are varints. Messages and entries are encoded as in
 // quorate/raft/codec.h. Unknown types are skipped, so that newer versions can add types. `sender`
@@ -127,6 +127,7 @@ struct ForwardedCommands {
   bool is_timed = false;          // RequestConditions::is_timed
   std::uint32_t min_version = 0;  // RequestConditions::min_version
   std::vector<Bytes> commands;    // at least one
+  bool keeps_order = true;        // RuntimeOptions::keeps_command_order of the sender
 };
 struct PeerResponse {
   std::uint64_t number = 0;

@@ -21,12 +21,6 @@ bool needs_machine(const Event& event) {
          (received != nullptr && std::holds_alternative<TimeoutNow>(received->message.body));
 }
 
-// Returns whether the core must receive the waiting commands before this event.
-bool follows_commands(const Event& event) {
-  return std::holds_alternative<TransferLeadership>(event) ||
-         std::holds_alternative<ChangeMembership>(event);
-}
-
 // Returns the body of the message in this event, or null if the event has no message of this type.
 template <class Body>
 const Body* received_body(const Event& event) {
@@ -141,12 +135,8 @@ void Replica::turn(DriverTurn& turn, const std::function<void()>& submit_command
   WaitingRequests& requests = pending_work().requests;
   turn.output.clear();
   turn.encoded.clear();
-  turn.event_queues.each(std::exchange(events_, {}), [&](ReplicaEvent& pending) {
-    if (submit_commands && follows_commands(pending.event)) {
-      submit_commands();
-    }
-    step(pending, turn);
-  });
+  turn.event_queues.each(std::exchange(events_, {}),
+                         [&](ReplicaEvent& pending) { step(pending, turn); });
   if (due) {
     ReplicaEvent tick{Tick{}};
     step(tick, turn);
@@ -389,7 +379,9 @@ void Replica::carry_out(DriverTurn& turn) {
     }
   }
   wake_at_ = std::min(output.wake_at, duties_.wake_at(raft()));
-  heard_from_leader_ = at.leader != leader_ ? turn.now : heard_from_leader_;
+  if (at.leader != leader_ && at.leader != kNoNode) {
+    heard_from_leader_ = turn.now;
+  }
   leader_ = is_fenced_ ? kNoNode : at.leader;
   if (observer_ != nullptr) {
     reporter_.report(*observer_, id_, raft(), at, leader_, output.state_changes);

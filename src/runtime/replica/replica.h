@@ -94,8 +94,7 @@ class Replica {
   // Sets the time at which the next timer of the state machine expires.
   void set_command_timer(std::optional<Timestamp> due) { duties_.set_command_timer(due); }
 
-  // Runs a turn. Calls `submit_commands`, if it is set, after the events, and also before a
-  // transfer or a membership change, so that these requests do not overtake earlier commands.
+  // Runs a turn. Calls `submit_commands`, if it is set, after the events.
   void turn(DriverTurn& turn, const std::function<void()>& submit_commands = {});
   // Passes commands to the core, and returns its answer. `waiting_peer` is the member that has
   // forwarded them, or kNoNode. Requires: called by `submit_commands`; there is a command.

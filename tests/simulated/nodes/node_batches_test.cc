@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <array>
 #include <memory>
 #include <optional>
 #include <string>
@@ -123,6 +124,25 @@ TEST_F(NodeBatches, ATransferThatFailsNeitherRefusesNorReordersPipelinedCommands
   EXPECT_THAT(fates(), Each(Fate::kDone));
   EXPECT_EQ(get(client, "a"), pipelined_);
   machine(third(first, client)).resume();
+}
+
+TEST_F(NodeBatches, AfterASilentFailureTheNewLeaderTakesCommandsAtOnce) {
+  const std::size_t first = leader();
+  const std::array others{other_than(first), third(first, other_than(first))};
+  machine(first).pause();
+  std::optional<std::size_t> elected;
+  while (!elected) {
+    for (const std::size_t i : others) {
+      append(i, "x");
+      elected = is_leader(i) ? i : elected;
+    }
+    world.run_for(5ms);
+  }
+  const Instant began = world.now();
+  append(*elected, "y");
+  EXPECT_EQ(fate_of(answers_.back()), Fate::kDone);
+  EXPECT_LT(world.now() - began, 50ms);
+  machine(first).resume();
 }
 
 TEST_F(NodeBatches, AStateMachineThatFailsInTheMiddleOfABatchLeavesTheRestUnknown) {
