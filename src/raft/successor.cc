@@ -6,8 +6,14 @@ namespace quorate::raft {
 
 NodeId choose_successor(std::span<const PossibleSuccessor> peers,
                         const SuccessorConditions& conditions) {
-  const auto rank = [](const PossibleSuccessor& peer) {
-    return std::tuple{peer.is_responsive, peer.priority, peer.match};
+  using Preference = SuccessorConditions::Preference;
+  const auto rank = [&](const PossibleSuccessor& peer) {
+    return std::tuple{peer.is_responsive,
+                      conditions.prefers == Preference::kPriority ? peer.priority : 0,
+                      conditions.prefers == Preference::kLog ? peer.match : Index{},
+                      peer.applied,
+                      peer.priority,
+                      peer.match};
   };
   const PossibleSuccessor* best = nullptr;
   for (const PossibleSuccessor& peer : peers) {

@@ -22,6 +22,13 @@ struct PossibleSuccessor {
 
 // The conditions that depend on the reason for the change of the leader.
 struct SuccessorConditions {
+  // What counts most among the responsive peers.
+  enum class Preference : std::uint8_t {
+    kApplied,   // the successor shall serve soon
+    kPriority,  // `min_applied` ensures that the successor can serve
+    kLog,       // the successor gets no time to catch up, and could lose its election
+  };
+  Preference prefers = Preference::kApplied;
   // A leader that can continue sets this, because it accepts no commands during a transfer.
   bool must_be_responsive = false;
   Index min_match = {};
@@ -29,8 +36,8 @@ struct SuccessorConditions {
 };
 
 // Returns the best voter that is no witness, can apply commands and meets the conditions, or
-// kNoNode. Prefers responsive peers, then those with a higher priority, then those with more
-// entries, and then the first one.
+// kNoNode. Prefers responsive peers, and then follows `conditions.prefers`. Among equals, prefers
+// more applied entries, a higher priority, a longer log, and then the first peer.
 [[nodiscard]] NodeId choose_successor(std::span<const PossibleSuccessor> peers,
                                       const SuccessorConditions& conditions);
 

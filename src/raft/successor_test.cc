@@ -31,9 +31,22 @@ TEST(Successor, CanApplyCommands) {
       {.id = NodeId{1}, .priority = 2, .applied = std::nullopt},
       {.id = NodeId{2}, .priority = 1, .applied = Index{4}},
       {.id = NodeId{3}, .applied = Index{5}}};
-  EXPECT_EQ(choose_successor(peers, {}), NodeId{2});
-  EXPECT_EQ(choose_successor(peers, {.min_applied = Index{5}}), NodeId{3});
+  constexpr auto kPriority = SuccessorConditions::Preference::kPriority;
+  EXPECT_EQ(choose_successor(peers, {.prefers = kPriority}), NodeId{2});
+  EXPECT_EQ(choose_successor(peers, {.prefers = kPriority, .min_applied = Index{5}}), NodeId{3});
   EXPECT_EQ(choose_successor(peers, {.min_applied = Index{6}}), kNoNode);
+}
+
+TEST(Successor, HasAppliedMostUnlessTheCallerPrefersOtherwise) {
+  using enum SuccessorConditions::Preference;
+  const std::vector<PossibleSuccessor> peers{
+      {.id = NodeId{1}, .priority = 1, .match = Index{8}, .applied = Index{1}},
+      {.id = NodeId{2}, .match = Index{9}, .applied = Index{2}},
+      {.id = NodeId{3}, .match = Index{9}, .applied = Index{3}},
+      {.id = NodeId{4}, .match = Index{8}, .applied = Index{8}}};
+  EXPECT_EQ(choose_successor(peers, {}), NodeId{4});
+  EXPECT_EQ(choose_successor(peers, {.prefers = kPriority}), NodeId{1});
+  EXPECT_EQ(choose_successor(peers, {.prefers = kLog}), NodeId{3});
 }
 
 TEST(Successor, MeetsTheConditionsOfTheCaller) {

@@ -106,7 +106,8 @@ void request_election_by_best_peer(Core& core, Leader& leader, Output& output) {
                      .match = peer.match(),
                      .applied = peer.applied()});
   }
-  const NodeId successor = choose_successor(peers, {.min_match = core.log.committed()});
+  const NodeId successor = choose_successor(
+      peers, {.prefers = SuccessorConditions::Preference::kLog, .min_match = core.log.committed()});
   if (successor != kNoNode) {
     send(core, output, successor, TimeoutNow{});
   }

@@ -136,7 +136,9 @@ LeaderDuties::Request LeaderDuties::prefer_better_leader(const Raft& raft, Insta
     return std::nullopt;  // the leader is removing itself, and on_configuration() will follow
   }
   const Location* best = members.find(
-      best_successor(raft, {.must_be_responsive = true, .min_applied = handover_->committed}));
+      best_successor(raft, {.prefers = raft::SuccessorConditions::Preference::kPriority,
+                            .must_be_responsive = true,
+                            .min_applied = handover_->committed}));
   handover_->committed = at.committed;
   handover_->next = now + kFirstHandoverPause;
   if (best != nullptr && best->priority > self->priority) {
@@ -149,8 +151,11 @@ LeaderDuties::Request LeaderDuties::prefer_better_leader(const Raft& raft, Insta
 
 // Promotes the learners that have caught up and shall become voters. A learner has caught up if it
 // receives, within a round, all entries that were committed when the round began (dissertation
-// 4.2.1). While clients write, a distant learner never has all entries that are committed now. If
-// the core refuses the change, the leader tries again later.
+// 4.2.1). While clients write, a distant learner never has all entries that are committed now.
+//
+// The learner must also have applied the log: at least up to the latest configuration, and as far
+// as the leader had when the previous round began. Its restore could otherwise still fail. If the
+// core refuses the change, the leader tries again later.
 LeaderDuties::Request LeaderDuties::promote_learners(const Raft& raft,
                                                      const CommandAdmission& admission,
                                                      Instant now) {
@@ -165,6 +170,7 @@ LeaderDuties::Request LeaderDuties::promote_learners(const Raft& raft,
   if (round_began_ + kRound <= now) {
     round_began_ = now;
     round_target_ = status.at.committed;
+    applied_target_ = std::exchange(applied_at_round_, status.at.applied);
   }
   const Members members = Members::of(raft.configuration());
   const Configuration& current = raft.configuration();
@@ -173,9 +179,11 @@ LeaderDuties::Request LeaderDuties::promote_learners(const Raft& raft,
     const Location* member = members.find(peer.id);
     const bool wanted = member != nullptr && member->promote && !peer.voter &&
                         (member->is_witness || admission.has_group_version(peer.id));
-    // The learner must also have accepted its role in the configuration (Replica::check_own_role).
-    const bool knows_role = peer.match >= status.at.configuration_index;
-    if (wanted && knows_role && peer.pace == ProgressState::kReplicate &&
+    // A learner with the wrong role stops before it applies this configuration
+    // (Replica::check_own_role).
+    const bool has_applied =
+        peer.applied >= std::max(applied_target_, status.at.configuration_index);
+    if (wanted && has_applied && peer.pace == ProgressState::kReplicate &&
         peer.match >= round_target_) {
       std::erase(target.learners, peer.id);
       target.voters.push_back(peer.id);

@@ -80,6 +80,8 @@ class LeaderDuties {
   Instant next_promotion_ = Instant::min();
   Instant round_began_ = Instant::min();  // when the promotion round began (see promote_learners)
   Index round_target_;                    // the commit index when the round began
+  Index applied_at_round_;                // the applied index when the round began
+  Index applied_target_;                  // the same for the previous round
   std::unique_ptr<Handover> handover_;    // null unless another member has a higher priority
   std::unique_ptr<CommandTimer> command_timer_;  // null while the state machine has no timer
 };
