@@ -15,8 +15,8 @@
 //
 // If a function returns an error or throws, this node no longer takes part in the group, and the
 // other members and the node's other groups continue. There are two exceptions. If apply() fails at
-// a command, the node still votes and replicates the log. If a snapshot fails, the node reports
-// NodeEvent::kNote, keeps the log, and takes another snapshot later.
+// a command, the node still votes, and stores entries up to NodeOptions::log_bytes. If a snapshot
+// fails, the node reports NodeEvent::kNote, keeps the log, and takes another snapshot later.
 #pragma once
 
 #include <cstddef>

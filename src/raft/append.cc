@@ -10,9 +10,20 @@
 namespace quorate::raft {
 namespace {
 
-// Returns true while the record of a received snapshot is being written. No entries can be appended
-// then, because the snapshot will replace the log.
-bool must_wait(const Core& core) { return core.installing != nullptr; }
+// Returns whether the sender may need this member to commit the first entry of its term. Before
+// that, no member learns which earlier entries are committed. The entries that this member lacks
+// are then few, because it has all committed ones.
+[[gnu::cold]] bool is_needed_by_new_leader(const Core& core, const Append& request) {
+  return request.commit <= core.log.last().index && core.log.term_at(request.commit) != core.term();
+}
+
+// Returns whether no entries can be appended now. That is the case while the record of a received
+// snapshot is being written, because the snapshot will replace the log, and while the node has no
+// room for entries that it cannot apply.
+bool must_wait(const Core& core, const Append& request) {
+  return core.installing != nullptr ||
+         (core.is_paused() && !is_needed_by_new_leader(core, request));
+}
 
 void reject(const MessageContext& context, const Append& request) {
   const Log& log = context.core.log;
@@ -67,7 +78,7 @@ Index match_of_committed(const Core& core, Index end) {
   if (core.member_at >= core.removed_at) {
     core.removed_at = Index{};  // a leader sends appends only to members
   }
-  if (must_wait(core)) {
+  if (must_wait(core, request)) {
     reply(context, TryLater{request.round});
     return;
   }

@@ -54,6 +54,12 @@ void GroupShare::compact_through(Index last) {
   }
 }
 
+void GroupShare::pause_until_applied() { core_.paused_until = core_.log.applied().next(); }
+
+bool GroupShare::is_paused() const { return core_.is_paused(); }
+
+Index GroupShare::member_at() const { return core_.member_at; }
+
 std::size_t GroupShare::peers() const {
   const Leader* leader = core_.leader();
   return leader != nullptr && !core_.stopped ? leader->peers.size() : 0;

@@ -75,9 +75,11 @@ bool append_once(Core& core, Leader& leader, Progress& peer, Index last, Output&
   const bool prefers_snapshot =
       core.options.snapshot_for_empty_peers && before == Index{} && core.log.snapshot() > Index{};
   if (!term || prefers_snapshot) {
-    // A snapshot can be expensive to take, so a peer that is down must first answer a heartbeat.
+    // A snapshot can be expensive to take, so a peer that is down must first answer a heartbeat,
+    // and a peer whose state machine fails or hangs must first report that it applies again.
     const bool is_up = core.now < peer.heard() + core.options.election_timeout;
-    return is_up && peer.request_room(kSnapshots) && send_snapshot(core, leader, peer, output);
+    return is_up && peer.applied() && peer.request_room(kSnapshots) &&
+           send_snapshot(core, leader, peer, output);
   }
   if (peer.next() > last || peer.suspect()) {
     return send_append_without_entries(core, leader, peer, {before, *term}, output);
@@ -299,9 +301,13 @@ void on_heartbeat_answer(const MessageContext& context, Leader& leader, Round ro
 
 void on_try_later(const MessageContext& context, Leader& leader, const TryLater& answer) {
   if (Progress* peer = note_answer(context, leader, answer.round)) {
-    if (peer->pace() != ProgressState::kSnapshot) {  // otherwise, the peer installs the snapshot
-      peer->delay_probe(context.core.now, context.core.options.heartbeat_interval);
+    if (peer->pace() == ProgressState::kSnapshot) {
+      return;  // the peer installs the snapshot
     }
+    if (!peer->applied()) {
+      peer->lost();  // the peer may refuse entries for hours, so the next probes contain none
+    }
+    peer->delay_probe(context.core.now, context.core.options.heartbeat_interval);
   }
 }
 

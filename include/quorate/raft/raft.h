@@ -81,7 +81,8 @@ class QUORATE_API Raft {
   // does not depend on this.
   void set_witnesses(std::vector<NodeId> witnesses);
   // Tells a leader up to which entry a peer has applied the log, or with nullopt that the peer
-  // cannot apply commands now. The leader does not choose such a peer as its successor.
+  // cannot apply commands now. The leader neither chooses such a peer as its successor, nor sends
+  // it a snapshot.
   void set_applied_by(NodeId peer, std::optional<Index> applied);
 
   // Answers all pending requests with `why`. The member must not be used afterwards.

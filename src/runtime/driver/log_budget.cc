@@ -1,6 +1,7 @@
 #include "runtime/driver/log_budget.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace quorate {
 
@@ -20,6 +21,50 @@ void LogBudget::on_old_entries_found(OldEntriesFound& found) {
   }
   std::ranges::stable_sort(waiting_, {}, &wal::OldEntries::bytes);
   request_snapshots();
+  pause_stuck_replicas(found.groups);
+}
+
+// Pauses the replicas with many entries that have applied nothing since the last report, although
+// committed entries have waited in the old segments. A restore can take longer than the leader
+// keeps its entries, so a replica that restores continues. Otherwise, it might never catch up.
+void LogBudget::pause_stuck_replicas(const std::vector<wal::OldEntries>& groups) {
+  const std::map<GroupId, Index> before = std::exchange(applied_, {});
+  for (const wal::OldEntries& old : groups) {
+    if (Replica* replica = groups_.find(old.group)) {
+      const BasicStatus at = replica->raft().basic_status();
+      applied_.emplace(old.group, at.applied);
+      const auto earlier = before.find(old.group);
+      if (old.is_worth_snapshot && at.applied < std::min(old.last, at.committed) &&
+          earlier != before.end() && earlier->second == at.applied) {
+        pause(*replica);
+      }
+    }
+  }
+  // Each further stuck replica would otherwise add its own three quarters of the budget.
+  const auto is_paused = [](Replica* it) { return !it->poisoned() && it->share().is_paused(); };
+  if (std::ranges::any_of(groups_.all(), is_paused)) {
+    for (Replica* replica : groups_.all()) {
+      if (replica->is_stuck()) {
+        pause(*replica);
+      }
+    }
+  }
+}
+
+void LogBudget::pause(Replica& replica) {
+  const BasicStatus at = replica.raft().basic_status();
+  if (replica.poisoned() || at.stopped || replica.is_restoring() || replica.share().is_paused()) {
+    return;
+  }
+  replica.share().pause_until_applied();
+  groups_.schedule(replica);
+  log_note(context_.observer, replica.id(),
+           "the log is near its budget, so this replica accepts no more entries until its state "
+           "machine applies again",
+           {{"applied", at.applied.value()},
+            {"advice",
+             "if the state machine has failed or hangs, the group has one copy less until you "
+             "repair or replace this replica"}});
 }
 
 void LogBudget::on_disk_space_needed() {

@@ -5,9 +5,13 @@
 // many more entries, it also takes a snapshot or flushes its state machine. The budget itself never
 // deletes an entry. If a group has few entries or cannot take a snapshot, the log copies its
 // entries to the newest segment (wal.h), so that this group keeps no space of other groups in use.
+//
+// A replica whose state machine has failed or hangs cannot give up any entry. When its unapplied
+// entries reach the oldest segments, it accepts no more until it applies again.
 #pragma once
 
 #include <cstddef>
+#include <map>
 #include <set>
 #include <vector>
 
@@ -28,6 +32,8 @@ class LogBudget {
   void on_disk_space_needed();
 
  private:
+  void pause_stuck_replicas(const std::vector<wal::OldEntries>& groups);
+  void pause(Replica& replica);
   void request_snapshots();
   void request_snapshot(const wal::OldEntries& old);
 
@@ -36,6 +42,7 @@ class LogBudget {
   GroupTable& groups_;
   const RequestGate& gate_;
 
+  std::map<GroupId, Index> applied_;      // at the last report, for the groups in this report
   std::vector<wal::OldEntries> waiting_;  // the group with the most bytes is the last one
   std::set<GroupId> unfinished_;          // the groups whose snapshot or flush has not ended
   // Those of them that were requested since the last report. Only these delay further requests, so

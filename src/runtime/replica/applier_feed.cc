@@ -11,7 +11,9 @@ void ApplierFeed::deliver(GroupId group, WaitingRequests& requests, DriverTurn& 
   if (output.restore_snapshot) {
     delivered_ = output.restore_snapshot->last.index;
     requests.proposals().on_snapshot(delivered_);
-    turn.applier.push_back({group, RestoreSnapshot{std::move(*output.restore_snapshot)}});
+    RestoreSnapshot restore{std::move(*output.restore_snapshot)};
+    has_begun_restore_ = restore.has_begun;
+    turn.applier.push_back({group, std::move(restore)});
   }
   if (!output.committed.empty()) {
     QUORATE_ASSERT(output.committed.front().index == delivered_.next());

@@ -2,6 +2,9 @@
 // in order. It also notices when the applier makes no progress.
 #pragma once
 
+#include <atomic>
+#include <memory>
+
 #include "quorate/raft/raft.h"
 #include "runtime/replica/apply_stall_detector.h"
 #include "runtime/replica/driver_turn.h"
@@ -17,6 +20,8 @@ class ApplierFeed {
   void deliver(GroupId group, WaitingRequests& requests, DriverTurn& turn);
   // Returns the last entry that was passed to the applier.
   [[nodiscard]] Index delivered() const { return delivered_; }
+  // Returns whether the applier has begun to restore the newest snapshot.
+  [[nodiscard]] bool has_begun_restore() const { return has_begun_restore_ && *has_begun_restore_; }
 
   // Returns true when a stall begins. Must be called in each turn, and at next_stall_check(). A
   // state machine that has ended does not count as stalled.
@@ -29,6 +34,7 @@ class ApplierFeed {
 
  private:
   Index delivered_;
+  std::shared_ptr<const std::atomic<bool>> has_begun_restore_;
   ApplyStallDetector stall_detector_;
 };
 

@@ -149,8 +149,7 @@ void Replica::turn(DriverTurn& turn, const std::function<void()>& submit_command
   if (feed_.check_stall(at, end_reason_ != nullptr, turn.now)) {
     report_stall(observer_, id_, at.applied);
   }
-  const bool is_stuck = feed_.is_stalled() || end_reason_ != nullptr;
-  duties_.perform(raft(), admission_, is_stuck, turn,
+  duties_.perform(raft(), admission_, is_stuck(), turn,
                   [&](ReplicaEvent& request) { step(request, turn); });
   const OutputMark mark{turn.output};
   core_.collect(turn.now, turn.output);
@@ -344,7 +343,7 @@ void Replica::handle_answers(ReplicaEvent& pending, RequestId current, DriverTur
 void Replica::carry_out(DriverTurn& turn) {
   Output& output = turn.output;
   const BasicStatus at = core_.raft().basic_status();
-  const bool can_apply = !at.restoring && !feed_.is_stalled() && end_reason_ == nullptr;
+  const bool can_apply = !at.restoring && !is_stuck();
   state_.applied = can_apply ? std::optional{at.applied} : std::nullopt;
   ReplicaEvent no_request{Tick{}};
   handle_answers(no_request, RequestId{}, turn);
@@ -499,6 +498,14 @@ void Replica::update_configuration() {
   if (observer_ != nullptr) {
     observer_->on_configuration(id_, core_.raft().configuration());
   }
+}
+
+bool Replica::is_stuck() {
+  return feed_.is_stalled() || end_reason_ != nullptr || (!poisoned() && share().is_paused());
+}
+
+bool Replica::is_restoring() const {
+  return raft().basic_status().restoring && end_reason_ == nullptr && feed_.has_begun_restore();
 }
 
 std::size_t Replica::waiting() const {

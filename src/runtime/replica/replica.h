@@ -114,6 +114,12 @@ class Replica {
     return is_fenced_ ? end_reason_.get() : nullptr;
   }
 
+  // Returns whether the state machine has failed, or has applied nothing for too long.
+  [[nodiscard]] bool is_stuck();
+  // Returns whether the state machine works on a snapshot, which no longer waits for its turn.
+  [[nodiscard]] bool is_restoring() const;
+  // Returns whether end() was called.
+  [[nodiscard]] bool has_ended() const { return end_reason_ != nullptr; }
   // Returns how many proposals wait until the applier receives their entries.
   [[nodiscard]] std::size_t waiting() const;
   // Returns how many reads wait until the applier receives the entries before them.

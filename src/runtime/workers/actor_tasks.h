@@ -2,6 +2,7 @@
 // Each actor accepts one type of task, which is a variant of several structs.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -71,11 +72,12 @@ struct AllStatusesTask {
 // snapshotter deletes its snapshots and calls `done`.
 struct RemoveGroupTask {
   GroupId group;
-  // The group ends, or its leader has confirmed the removal of this node.
   bool is_unneeded = false;
   Done done;
   Tombstones* tombstones = nullptr;
   std::optional<HardState> recorded = {};  // the term and the vote, once a tombstone has them
+  // The leader has confirmed that this node is no member at this committed position.
+  std::optional<LogPosition> confirmed_at = {};
 };
 // Reports when the next timer of a state machine expires (TimedMachine::next_timer).
 struct SetCommandTimer {
@@ -214,6 +216,8 @@ struct ApplyBatch {
 };
 struct RestoreSnapshot {
   SnapshotMeta snapshot;
+  // The applier sets this when the restore no longer waits behind other work of its thread.
+  std::shared_ptr<std::atomic<bool>> has_begun = std::make_shared<std::atomic<bool>>(false);
 };
 struct RunQuery {
   ResultCallback callback;

@@ -388,6 +388,7 @@ void Applier::on_restore_snapshot(GroupId group, GroupState& state, RestoreSnaps
     fail(group, state, fits.error().message);
     return;
   }
+  *restore.has_begun = true;
   continue_on(restorers_, state, [this, group, &state, snapshot = std::move(restore.snapshot)] {
     restore_snapshot(group, state, snapshot);
   });
