@@ -159,9 +159,12 @@ class QUORATE_API Group {
   // rejected.
   Future<Result<std::vector<LoggedCommand>>> read_log(Index first) const;
 
-  // ---- Members. Only the leader accepts changes, one at a time.
+  // ---- Members. Only the leader accepts changes, one at a time. A change whose goal already
+  // holds is done, so each of them can be repeated.
 
-  // Adds a member: first as a learner, and as a voter as soon as it has caught up.
+  // Adds a member as a learner. The leader makes it a voter later, when it has applied the log. The
+  // outcome is done before that, so wait for GroupStatus::voters before you remove another member.
+  // Outcome::result is `learner`, or `voter` if a repeated call finds the member promoted.
   Future<Outcome> add(Member member, const RequestOptions& options = {}) const;
   // Adds a permanent learner, which receives the log, but does not vote.
   Future<Outcome> add_learner(Member member, const RequestOptions& options = {}) const;

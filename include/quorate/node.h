@@ -112,14 +112,16 @@ class QUORATE_API Node {
   Future<Outcome> create(GroupId group, const std::vector<Member>& members,
                          const std::string& initial_snapshot = {});
   // Prepares this node to join an existing group. After this, the program must call Group::add() at
-  // the leader of the group.
+  // the leader of the group. If the node already has a working replica of the group, the outcome is
+  // done, and the replica keeps its data. A failed replica must be removed first.
   Future<Outcome> join(GroupId group);
   // Removes a group from this node: destroys its state machine, and deletes its log and snapshots.
   // If the state machine has files of its own, the program must delete them afterwards. The node
   // remembers the removal, so only join() can bring the group back. With Removal::kThisNode, the
   // request is refused while this node is a member of the group, because the other members rely on
-  // its votes and entries: first call Group::remove() at the leader. If the replica has stopped,
-  // the leader must be reachable to confirm this (docs/library/operate.md).
+  // its votes and entries: first call Group::remove() at the leader. The refusal is kInvalid if the
+  // leader says that the node is a member, and kNotReady while that is not known. The outcome is
+  // done when no replica runs here, also if there was none.
   // After Removal::kAllMembers, never use the id of the group again.
   Future<Outcome> remove(GroupId group, Removal removal = Removal::kThisNode);
 

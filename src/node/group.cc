@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/membership_changes.h"
 #include "node/node_implementation.h"
 #include "node/runtime_options.h"
 #include "quorate/raft/bytes.h"
@@ -15,43 +16,21 @@ using RequestKind = EventPublisher::RequestKind;
 
 std::string name_of(NodeId node) { return "n" + std::to_string(node.value()); }
 
-// Returns the configuration `now` with `member` as a new learner. Adds the member's address to the
-// addresses that the configuration contains.
-Result<Configuration> with_learner(const Configuration& now, const Member& member, bool promote) {
-  const auto added = locations_of({member});
-  auto known = Members::decode(now.context);
-  QUORATE_RETURN_IF_ERROR(added);
-  QUORATE_RETURN_IF_ERROR(known);
-  if (now.contains(member.id)) {
-    return invalid(name_of(member.id) + " is a member already");
-  }
-  Location location = added->all().front();
-  location.promote = promote;
-  QUORATE_RETURN_IF_ERROR(add_member(known.value(), std::move(location)));
-  Configuration target = now.final_form();
-  target.learners.insert(std::ranges::upper_bound(target.learners, member.id), member.id);
-  target.context = known->encode();
-  return target;
-}
-
-Result<Configuration> with_voter(const Configuration& now, NodeId learner) {
-  Configuration target = now.final_form();
-  if (std::erase(target.learners, learner) == 0) {
-    return invalid(name_of(learner) + " is not a learner");
-  }
-  target.voters.insert(std::ranges::upper_bound(target.voters, learner), learner);
-  return target;
-}
-
-// Refuses to promote a learner that lacks more than a tenth of the committed entries, or does not
-// reply. As a voter, it could leave the group without a quorum, and then nothing could undo the
-// change.
+// Refuses to promote a learner that lacks more than a tenth of the committed entries, does not
+// reply, or cannot apply. As a voter, it could leave the group without a quorum, and then nothing
+// could undo the change.
 std::optional<Outcome> not_caught_up(const Status& leader, NodeId learner) {
   const Index committed = leader.at.committed;
   const auto peer = std::ranges::find(leader.peers, learner, &PeerStatus::id);
-  if (peer == leader.peers.end() || peer->voter ||
-      (peer->pace == ProgressState::kReplicate &&
-       peer->match.value() * 10 >= committed.value() * 9)) {
+  if (peer == leader.peers.end() || peer->voter) {
+    return std::nullopt;
+  }
+  if (!peer->applied) {
+    return refused(Refusal::kNotReady, "the state machine of " + name_of(learner) +
+                                           " restores a snapshot, hangs, or has failed");
+  }
+  if (peer->pace == ProgressState::kReplicate &&
+      peer->match.value() * 10 >= committed.value() * 9) {
     return std::nullopt;
   }
   return refused(Refusal::kNotReady,
@@ -59,46 +38,6 @@ std::optional<Outcome> not_caught_up(const Status& leader, NodeId learner) {
                      std::to_string(peer->match.value()) + " of " +
                      std::to_string(committed.value()) +
                      (peer->pace == ProgressState::kReplicate ? "" : ", and is silent"));
-}
-
-Result<Configuration> without(const Configuration& now, NodeId member) {
-  Configuration target = now.final_form();
-  if (std::erase(target.voters, member) + std::erase(target.learners, member) == 0) {
-    return invalid(name_of(member) + " is not a member");
-  }
-  if (target.voters.empty()) {
-    return invalid(name_of(member) + " is the last voter; a group without one cannot go on");
-  }
-  return with_revised_members(target, [&](Members& members) { members.remove(member); });
-}
-
-Result<Configuration> configuration_of(const MembershipTarget& wanted, const Configuration& now) {
-  Configuration target;
-  std::vector<Member> all = wanted.voters;
-  all.insert(all.end(), wanted.learners.begin(), wanted.learners.end());
-  auto located = locations_of(all);
-  const auto known = Members::decode(now.context);
-  QUORATE_RETURN_IF_ERROR(located);
-  QUORATE_RETURN_IF_ERROR(known);
-  for (const Member& member : all) {
-    const Location* before = known->find(member.id);
-    if (before != nullptr && before->is_witness != member.witness) {
-      return invalid(name_of(member.id) + " cannot change its role; set Member::witness to " +
-                     (before->is_witness ? "true" : "false"));
-    }
-  }
-  located->set_version(known->version());
-  located->set_origin(known->origin());
-  for (const Member& member : wanted.voters) {
-    target.voters.push_back(member.id);
-  }
-  for (const Member& member : wanted.learners) {
-    target.learners.push_back(member.id);
-  }
-  std::ranges::sort(target.voters);
-  std::ranges::sort(target.learners);
-  target.context = located->encode();
-  return target;
 }
 
 // Calls `start` with the runtime, and with the callback that completes the returned future.
@@ -113,6 +52,26 @@ Future<Outcome> change_members(NodeImplementation& node, GroupId group,
                                const RequestOptions& options, const ReviseConfiguration& revise) {
   const auto start = [&](Runtime& runtime, Done answer) {
     runtime.change(group, revise, std::move(answer), conditions_of(options));
+  };
+  return request(node, start, options);
+}
+
+// Adds a member, and puts its role into the result.
+Future<Outcome> add_as_learner(NodeImplementation& node, GroupId group, Member member, bool promote,
+                               const RequestOptions& options) {
+  const auto is_voter = std::make_shared<bool>(false);
+  const auto revise = [member = std::move(member), promote, is_voter](const Configuration& now) {
+    *is_voter = now.is_voter(member.id);
+    return with_learner(now, member, promote);
+  };
+  const auto start = [&](Runtime& runtime, Done answer) {
+    const auto add_role = [is_voter, answer = std::move(answer)](Outcome outcome) {
+      if (outcome.done()) {
+        outcome.result = *is_voter ? "voter" : "learner";
+      }
+      answer(std::move(outcome));
+    };
+    runtime.change(group, revise, add_role, conditions_of(options));
   };
   return request(node, start, options);
 }
@@ -152,17 +111,11 @@ Future<Result<std::vector<LoggedCommand>>> Group::read_log(Index first) const {
 // ---- Members
 
 Future<Outcome> Group::add(Member member, const RequestOptions& options) const {
-  return change_members(*node_, id_, options,
-                        [member = std::move(member)](const Configuration& now) {
-                          return with_learner(now, member, true);
-                        });
+  return add_as_learner(*node_, id_, std::move(member), /*promote=*/true, options);
 }
 
 Future<Outcome> Group::add_learner(Member member, const RequestOptions& options) const {
-  return change_members(*node_, id_, options,
-                        [member = std::move(member)](const Configuration& now) {
-                          return with_learner(now, member, false);
-                        });
+  return add_as_learner(*node_, id_, std::move(member), /*promote=*/false, options);
 }
 
 Future<Outcome> Group::promote(NodeId learner, const RequestOptions& options) const {
@@ -185,14 +138,13 @@ Future<Outcome> Group::promote(NodeId learner, const RequestOptions& options) co
 
 Future<Outcome> Group::remove(NodeId member, const RequestOptions& options) const {
   return change_members(*node_, id_, options,
-                        [member](const Configuration& now) { return without(now, member); });
+                        [member](const Configuration& now) { return without_member(now, member); });
 }
 
 Future<Outcome> Group::change(MembershipTarget target, const RequestOptions& options) const {
-  return change_members(*node_, id_, options,
-                        [target = std::move(target)](const Configuration& now) {
-                          return configuration_of(target, now);
-                        });
+  return change_members(
+      *node_, id_, options,
+      [target = std::move(target)](const Configuration& now) { return with_members(now, target); });
 }
 
 // ---- Other requests

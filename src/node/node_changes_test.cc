@@ -184,9 +184,8 @@ TEST_F(ApiTest, AnInvalidChangeReturnsTheReason) {
   add(1);
   const Group group = node(1).group();
   EXPECT_THAT(group.remove(NodeId{1}).get().detail, HasSubstr("the last voter"));
-  EXPECT_THAT(group.remove(NodeId{5}).get().detail, HasSubstr("n5 is not a member"));
   EXPECT_THAT(group.promote(NodeId{5}).get().detail, HasSubstr("n5 is not a learner"));
-  EXPECT_THAT(group.add(members_[0]).get().detail, HasSubstr("n1 is a member already"));
+  EXPECT_THAT(group.add_learner(members_[0]).get().detail, HasSubstr("n1 is a voter already"));
   EXPECT_THAT(group.add({NodeId{2}, "nowhere"}).get().detail, HasSubstr("members: n2"));
   EXPECT_THAT(group.change({}).get().detail, HasSubstr("voters: empty"));
 }
@@ -262,7 +261,7 @@ TEST_F(ApiTest, NewGroupsSurviveARestart) {
   nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
   ASSERT_TRUE(node(1).create(GroupId{2}, members_).get().done());
   EXPECT_THAT(node(1).create(GroupId{2}, members_).get().detail, HasSubstr("already"));
-  EXPECT_THAT(node(1).join(GroupId{1}).get().detail, HasSubstr("already"));
+  EXPECT_TRUE(node(1).join(GroupId{1}).get().done());
   EXPECT_EQ(node(1).create(GroupId{}, members_).get().why, Refusal::kInvalid);
   EXPECT_EQ(machines, 2);
   stop(1);

@@ -166,8 +166,9 @@ void NodeImplementation::differs(GroupId group, NodeId other, const Difference& 
       (known.agreed == Index{}
            ? std::string{"; whether they were ever equal is not known"}
            : "; after entry " + std::to_string(known.agreed.value()) + " they were equal") +
-      ". A command up to there was executed differently. Correct the state machine, and replace "
-      "the member that is wrong by a new one";
+      ". Either a command up to there was executed differently, or equal states have different "
+      "bytes, because save() or hash() iterates over an unordered container. Correct the state "
+      "machine, and replace the member if its state is wrong";
   publisher_->on_event(event);
 }
 

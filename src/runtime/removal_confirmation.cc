@@ -4,22 +4,39 @@
 #include <optional>
 #include <utility>
 
+#include "base/assert.h"
 #include "wire/schema.h"
 
 namespace quorate {
+
+constexpr std::uint8_t last_of(ConfirmedMembership::Verdict) {
+  return static_cast<std::uint8_t>(ConfirmedMembership::Verdict::kRemoved);
+}
+static void layout(auto& io, Is<ConfirmedMembership> auto& v) {
+  io("verdict", v.verdict);
+  io("at", v.at);
+}
+
 namespace {
 
+using Verdict = ConfirmedMembership::Verdict;
+
 struct ConfirmRemoval {
-  using Response = bool;  // whether the removal of the sender is committed
+  using Response = ConfirmedMembership;
   static constexpr std::uint64_t kKind = kConfirmRemoval;
   static constexpr bool kRepeatable = true;
   GroupId group;
 };
 void layout(auto& io, Is<ConfirmRemoval> auto& v) { io("group", v.group); }
 
-bool has_committed_removal(const Status& status, NodeId member) {
-  return status.at.role == Role::kLeader && !status.configuration.contains(member) &&
-         status.at.configuration_index <= status.at.committed;
+// Requires: the leader has committed an entry of its term, as a confirmed leader has.
+ConfirmedMembership membership_of(NodeId node, const Status& status) {
+  const BasicStatus& at = status.at;
+  if (at.role != Role::kLeader || at.joint || at.configuration_index > at.committed) {
+    return {};
+  }
+  return {status.configuration.contains(node) ? Verdict::kMember : Verdict::kRemoved,
+          {at.committed, at.term}};
 }
 
 }  // namespace
@@ -31,33 +48,31 @@ void serve_removal_confirmations(Runtime& runtime) {
       [&runtime](NodeId from, const ConfirmRemoval& request, const auto& respond) {
         runtime.confirm_leadership(request.group, [=, &runtime](const Outcome& confirmed) {
           if (!confirmed.done()) {
-            respond(false);
+            respond(ConfirmedMembership{});
             return;
           }
           runtime.status(request.group, [=](const Result<Status>& status) {
-            respond(status && has_committed_removal(*status, from));
+            respond(status ? membership_of(from, *status) : ConfirmedMembership{});
           });
         });
       });
 }
 
 void confirm_removal(Runtime& runtime, GroupId group, const std::set<NodeId>& nodes,
-                     const std::function<void(bool is_removed)>& done) {
-  if (nodes.empty()) {
-    done(false);
-    return;
-  }
+                     const std::function<void(const ConfirmedMembership&)>& done) {
+  QUORATE_ASSERT(!nodes.empty());
   const auto unanswered = std::make_shared<std::size_t>(nodes.size());  // used by the event loop
   for (const NodeId node : nodes) {
-    runtime.ask(node, ConfirmRemoval{group}, [unanswered, done](const Outcome&, bool is_removed) {
-      if (*unanswered == 0) {
-        return;
-      }
-      *unanswered = is_removed ? 0 : *unanswered - 1;
-      if (*unanswered == 0) {
-        done(is_removed);
-      }
-    });
+    runtime.ask(node, ConfirmRemoval{group},
+                [unanswered, done](const Outcome&, const ConfirmedMembership& answer) {
+                  if (*unanswered == 0) {
+                    return;
+                  }
+                  *unanswered = answer.verdict != Verdict::kUnknown ? 0 : *unanswered - 1;
+                  if (*unanswered == 0) {
+                    done(answer);
+                  }
+                });
   }
 }
 

@@ -27,8 +27,10 @@ Error machine_is_ahead(GroupId group, const LogPosition& applied, Index last) {
       describe(group) + ": the state machine has applied " + describe(applied) +
       ", but the log ends at " + std::to_string(last.value()) +
       ": one of them belongs to another node, or was restored from a backup. The state machine "
-      "may have the newest data, so keep its files. Remove "
-      "this node from the group, and add it again with an empty directory");
+      "may have the newest data, so keep its files. To replace this one replica, remove this node "
+      "from the group at the leader, move the state machine's files away, start the node, and "
+      "continue with docs/library/operate.md#replace-a-failed-replica. If the node's directory is "
+      "an older copy, replace the whole node instead");
 }
 
 }  // namespace
@@ -168,7 +170,9 @@ void ReplicaStarter::create(GroupId group, const Configuration& members, Done do
     return;
   }
   if (!reserve_group(group)) {
-    done(refused(Refusal::kInvalid, describe(group) + " is on this node already"));
+    const bool joins = members.voters.empty();  // a concurrent join has come first
+    done(refused(joins ? Refusal::kNotReady : Refusal::kInvalid,
+                 describe(group) + " is on this node already"));
     return;
   }
   done = [this, group, done = std::move(done)](Outcome outcome) {
@@ -224,6 +228,11 @@ std::shared_ptr<Replica> ReplicaStarter::make_replica(GroupId id, RecoveredRepli
 bool ReplicaStarter::reserve_group(GroupId group) {
   const MutexLock lock{mutex_};
   return reserved_groups_.insert(group).second;
+}
+
+bool ReplicaStarter::has_group(GroupId group) {
+  const MutexLock lock{mutex_};
+  return reserved_groups_.contains(group);
 }
 
 void ReplicaStarter::release_group(GroupId group) {

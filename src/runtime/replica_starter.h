@@ -42,6 +42,8 @@ class ReplicaStarter {
               const InitialSnapshot& initial_snapshot = {});
   // Permits create() for a group again. Requires: the group has no state machine any more.
   void release_group(GroupId group);
+  // Returns whether the node has the group, also while it is created, repaired or removed.
+  [[nodiscard]] bool has_group(GroupId group);
 
  private:
   using DriverTasks = std::vector<DriverTask>;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 
 #include "base/text.h"
 #include "runtime/common/user_callback.h"
@@ -240,33 +241,55 @@ void Runtime::create_from(GroupId group, const Members& members, const std::stri
   parts_->starter.create(group, configuration, std::move(done), {folder, &cancelled});
 }
 
-void Runtime::join(GroupId group, Done done) { parts_->starter.create(group, {}, std::move(done)); }
+void Runtime::join(GroupId group, Done done) {
+  if (!parts_->starter.has_group(group)) {
+    parts_->starter.create(group, {}, std::move(done));
+    return;
+  }
+  parts_->inbox.post(CallFunction{[&driver = parts_->driver, group, done = std::move(done)] {
+    done(driver.lifecycle().outcome_of_repeated_join(group));
+  }});
+}
 
 bool Runtime::was_removed(GroupId group) const {
   return parts_->storage.tombstones->find(group).has_value();
 }
 
 void Runtime::remove(GroupId group, bool ends_everywhere, Done done) {
-  done = [parts = parts_.get(), group, done = std::move(done)](Outcome outcome) {
+  if (!parts_->starter.has_group(group)) {
+    done(done_at({}));
+    return;
+  }
+  const auto release = [parts = parts_.get(), group, done = std::move(done)](Outcome outcome) {
     if (outcome.done()) {
       parts->starter.release_group(group);
     }
     done(std::move(outcome));
   };
-  const auto post = [parts = parts_.get(), group, done](bool is_unneeded) {
-    parts->inbox.post(RemoveGroupTask{group, is_unneeded, done, parts->storage.tombstones.get()});
-  };
+  RemoveGroupTask task{group, ends_everywhere, release, parts_->storage.tombstones.get()};
   if (ends_everywhere) {
-    post(true);
+    parts_->inbox.post(std::move(task));
     return;
   }
-  status(group, [this, group, post](const Result<Status>& status) {
-    if (status && status->at.stopped) {
-      confirm_removal(*this, group, parts_->driver.connected_peers(), post);
-    } else {
-      post(false);
+  const auto on_answer = [&inbox = parts_->inbox, task](const ConfirmedMembership& membership) {
+    if (membership.verdict == ConfirmedMembership::Verdict::kMember) {
+      task.done(refused(Refusal::kInvalid,
+                        "this node is still a member of " + describe(task.group) +
+                            "; first remove it with Group::remove() at the leader, or end the "
+                            "group with Removal::kAllMembers"));
+      return;
     }
-  });
+    RemoveGroupTask next = task;
+    if (membership.verdict == ConfirmedMembership::Verdict::kRemoved) {
+      next.confirmed_at = membership.at;
+    }
+    inbox.post(std::move(next));
+  };
+  parts_->inbox.post(CallFunction{[this, group, on_answer] {
+    std::set<NodeId> nodes = parts_->driver.connected_peers();
+    nodes.insert(parts_->options.id);
+    confirm_removal(*this, group, nodes, on_answer);
+  }});
 }
 
 void Runtime::set_options(GroupId group, const GroupOptions& options, Done done) {

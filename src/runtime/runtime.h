@@ -62,10 +62,11 @@ class Runtime final : public PeerRequests {
   void create_from(GroupId group, const Members& members, const std::string& folder,
                    const std::atomic<bool>& cancelled, Done done);
   // Prepares this node for a group to which a membership change adds it. The replica takes part as
-  // soon as the leader sends it a message.
+  // soon as the leader sends it a message. An existing replica stays as it is.
   void join(GroupId group, Done done);
   // Removes a group with its log and snapshots (Node::remove). Unless `ends_everywhere` is set, the
-  // request is refused while this node is a member of the group.
+  // request is refused while this node is a member of the group. It is done if the node does not
+  // have the group.
   void remove(GroupId group, bool ends_everywhere, Done done);
   void set_options(GroupId group, const GroupOptions& options, Done done);
   // Reads about a megabyte of entries, from `first` to at most `last`. Waits for the disk.

@@ -4,6 +4,23 @@
 #include <vector>
 
 namespace quorate {
+namespace {
+
+bool has_pending_change(const BasicStatus& at) {
+  return at.joint || at.configuration_index > at.committed;
+}
+
+// A change is only invalid if it does not fit the leader's committed configuration. Any other
+// configuration may be outdated, or may never take effect.
+Outcome refusal_of_invalid_change(const BasicStatus& at, const Error& error) {
+  if (at.role != Role::kLeader) {
+    return refused(Refusal::kNotLeader, error.message, at.leader);
+  }
+  return refused(has_pending_change(at) ? Refusal::kChangePending : Refusal::kInvalid,
+                 error.message);
+}
+
+}  // namespace
 
 void AdminRequests::on_change_membership(ChangeMembershipTask& task) {
   if (const auto rejection = gate_.write_rejection_for(task.group)) {
@@ -13,7 +30,7 @@ void AdminRequests::on_change_membership(ChangeMembershipTask& task) {
   Replica& replica = *groups_.find(task.group);
   auto target = task.revise(replica.raft().configuration());
   if (!target) {
-    task.done(refused(Refusal::kInvalid, target.error().message));
+    task.done(refusal_of_invalid_change(replica.raft().basic_status(), target.error()));
     return;
   }
   if (const auto fits = replica.versions().check_change(replica.raft().configuration(), *target);
@@ -21,9 +38,19 @@ void AdminRequests::on_change_membership(ChangeMembershipTask& task) {
     task.done(refused(Refusal::kNeedsUpgrade, fits.error().message));
     return;
   }
-  replica.add_request({.event = ChangeMembership{{}, std::move(*target)},
-                       .completion = {without_machine(std::move(task.done)), task.deadline},
-                       .term = task.term});
+  Completion completion{without_machine(std::move(task.done)), task.deadline};
+  const BasicStatus at = replica.raft().basic_status();
+  if (at.role == Role::kLeader && !has_pending_change(at) &&
+      *target == replica.raft().configuration()) {
+    // A read confirms that the goal holds. Further entries would delay the promotion of a learner.
+    replica.add_request({.event = Read{},
+                         .completion = std::move(completion),
+                         .term = task.term == Term{} ? at.term : task.term});
+  } else {
+    replica.add_request({.event = ChangeMembership{{}, std::move(*target)},
+                         .completion = std::move(completion),
+                         .term = task.term});
+  }
   groups_.schedule(replica);
 }
 

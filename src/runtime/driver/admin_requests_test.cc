@@ -18,7 +18,8 @@ TEST_F(AdminRequestsTest, AnInvalidChangeDoesNotReachTheCore) {
   ChangeMembershipTask task{kOne, [](const Configuration&) { return invalid("no such member"); },
                             record(), kNever};
   admin_.on_change_membership(task);
-  EXPECT_THAT(outcomes_, ElementsAre(IsRefused(Refusal::kInvalid)));
+  EXPECT_THAT(outcomes_, ElementsAre(IsRefused(Refusal::kNotLeader)))
+      << "the configuration of a follower may be outdated";
   EXPECT_THAT(run_replicas(), IsEmpty());
 }
 

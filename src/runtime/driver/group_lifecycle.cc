@@ -6,6 +6,31 @@
 #include "base/assert.h"
 
 namespace quorate {
+namespace {
+
+Outcome in_transition(GroupId group) {
+  return refused(Refusal::kNotReady,
+                 describe(group) + " is being created, removed or repaired on this node");
+}
+
+// Returns whether the group may rely on this replica. It does so until a configuration without the
+// node is committed. The knowledge of a stopped replica is outdated.
+bool may_be_member(Replica& replica, std::optional<LogPosition> removal_confirmed_at) {
+  const Raft& raft = replica.raft();
+  const BasicStatus at = raft.basic_status();
+  if (at.stopped) {
+    return !removal_confirmed_at;
+  }
+  if (removal_confirmed_at) {  // a leader may have added this node again since then
+    return replica.share().member_at() >= removal_confirmed_at->index ||
+           !at_least_as_up_to_date(*removal_confirmed_at, at.last);
+  }
+  const bool has_leader = !at.removed && at.leader != kNoNode;  // it sends only to members
+  return has_leader || (!at.removed && (raft.configuration().contains(at.id) ||
+                                        at.configuration_index > at.committed));
+}
+
+}  // namespace
 
 void GroupLifecycle::start(std::shared_ptr<Replica> replica) {
   Replica& started = groups_.add(std::move(replica));
@@ -45,32 +70,36 @@ void GroupLifecycle::on_create_replica(CreateReplica& task) {
   creating_.emplace(task.group, std::move(task));
 }
 
+Outcome GroupLifecycle::outcome_of_repeated_join(GroupId group) const {
+  if (state_.is_stopping()) {
+    return refused(Refusal::kShutDown, "the node is stopping");
+  }
+  const Replica* replica = groups_.find(group);
+  if (replica == nullptr || removing_.contains(group)) {
+    return in_transition(group);
+  }
+  if (replica->has_ended() || replica->poisoned()) {
+    return refused(Refusal::kInvalid, "this node has a failed replica of " + describe(group) +
+                                          "; first remove it with Node::remove()");
+  }
+  return done_at({});
+}
+
 void GroupLifecycle::on_remove_group(RemoveGroupTask& task) {
   if (const auto rejection = gate_.rejection_for(task.group)) {
-    task.done(*rejection);
+    task.done(rejection->why == Refusal::kInvalid ? in_transition(task.group) : *rejection);
     return;
   }
   Replica& replica = *groups_.find(task.group);
-  const Raft& raft = replica.raft();
-  const BasicStatus status = raft.basic_status();
-  // The group needs this node until a configuration without it is committed. A leader that sends to
-  // this node may have added it again. The knowledge of a stopped replica is outdated.
-  const bool is_needed =
-      status.stopped || (!status.removed && (raft.configuration().contains(context_.self) ||
-                                             status.leader != kNoNode ||
-                                             status.configuration_index > status.committed));
-  if (is_needed && !task.is_unneeded) {
-    const char* const why = status.stopped
-                                ? "no leader has confirmed that this node was removed from "
-                                : "this node is still a member of ";
-    task.done(refused(Refusal::kInvalid,
-                      why + describe(task.group) +
-                          "; first remove it with Group::remove() at the leader, or end "
-                          "the group with Removal::kAllMembers"));
+  const BasicStatus status = replica.raft().basic_status();
+  if (!task.ends_everywhere && may_be_member(replica, task.confirmed_at)) {
+    task.done(refused(Refusal::kNotReady,
+                      "no leader has confirmed that this node was removed from " +
+                          describe(task.group) + "; try again when the group has a leader"));
     return;
   }
   if (removing_.contains(task.group) || repairs_.is_fetching(task.group)) {
-    task.done(refused(Refusal::kNotReady, "the group is being removed or repaired"));
+    task.done(in_transition(task.group));
     return;
   }
   if (const HardState now{status.term, status.vote}; std::exchange(task.recorded, now) != now) {

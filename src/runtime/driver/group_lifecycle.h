@@ -32,6 +32,8 @@ class GroupLifecycle {
   // Starts the replica of a group that the log contains.
   void start(std::shared_ptr<Replica> replica);
   void on_create_replica(CreateReplica& task);
+  // Returns the outcome of a join if this node already has the group. It never changes the replica.
+  [[nodiscard]] Outcome outcome_of_repeated_join(GroupId group) const;
   void on_remove_group(RemoveGroupTask& task);
   // Continues the creation or the removal of a group after a write has become durable. Requires:
   // the group is not running, or the driver has stopped.

@@ -39,7 +39,7 @@ TEST_F(GroupLifecycleTest, ANewGroupRunsOnlyWhenItIsDurableAndIsNotCreatedTwice)
 TEST_F(GroupLifecycleTest, AGroupIsNotRemovedWhileThisNodeIsAMember) {
   add_follower(kOne);
   remove(false, {Term{1}, kNoNode});
-  EXPECT_THAT(outcomes_, ElementsAre(IsRefused(Refusal::kInvalid)));
+  EXPECT_THAT(outcomes_, ElementsAre(IsRefused(Refusal::kNotReady)));
 }
 
 TEST_F(GroupLifecycleTest, ARemovalWaitsForACurrentTombstoneAndThenForTheLog) {

@@ -73,6 +73,10 @@ class RaftDriver final : public PeerTransportEvents {
     assert_on_loop();
     return groups_.find(group);
   }
+  [[nodiscard]] const GroupLifecycle& lifecycle() const {
+    assert_on_loop();
+    return lifecycle_;
+  }
   // Requires: called within a turn, by a CallFunction task.
   AdminRequests& admin() {
     assert_on_loop();

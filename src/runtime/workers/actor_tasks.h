@@ -72,7 +72,7 @@ struct AllStatusesTask {
 // snapshotter deletes its snapshots and calls `done`.
 struct RemoveGroupTask {
   GroupId group;
-  bool is_unneeded = false;
+  bool ends_everywhere = false;
   Done done;
   Tombstones* tombstones = nullptr;
   std::optional<HardState> recorded = {};  // the term and the vote, once a tombstone has them

@@ -1,9 +1,11 @@
 // Tests what shards of gigabytes need: members that return without a snapshot, handovers that avoid
-// a restoring member, the replacement of one replica, and no second copy of the data.
+// a restoring member, a broken replica that harms no other, the replacement of one replica, and no
+// second copy of the data.
 #include <gmock/gmock.h>
 
 #include <set>
 
+#include "env/sim/faults.h"
 #include "tests/simulated/nodes/library_cluster.h"
 
 namespace quorate::simenv {
@@ -30,10 +32,19 @@ class LargeShards : public ::testing::Test {
     Result<void> apply(std::span<const Command> batch, std::string_view position,
                        std::vector<Result<std::string>>& results) override {
       wait_while_hanging();
+      if (test_.slow_.contains(node_)) {
+        test_.machine(node_).busy(20ms * batch.size());
+      }
+      if (test_.failing_applies_.contains(node_)) {
+        return invalid("apply() fails");
+      }
       return Registers::apply(batch, position, results);
     }
     Result<void> restore(const std::string& folder, std::string_view position) override {
-      wait_while_hanging();
+      if (test_.restores_hang_too_) {
+        wait_while_hanging();
+      }
+      test_.restored_.insert(node_);
       return test_.failing_restores_.contains(node_) ? invalid("restore() fails")
                                                      : Registers::restore(folder, position);
     }
@@ -55,7 +66,7 @@ class LargeShards : public ::testing::Test {
   ~LargeShards() override { hanging_.clear(); }
 
   void begin(const std::function<void(NodeOptions&)>& adjust = [](NodeOptions&) {}) {
-    cluster_.emplace(1, [this, adjust](NodeId id, NodeOptions& options, env::Files& files) {
+    cluster_.emplace(seed_, [this, adjust](NodeId id, NodeOptions& options, env::Files& files) {
       options.groups = {kFirstGroup, kOtherGroup};
       options.snapshot_after_bytes = 0;
       options.apply_threads = 2;
@@ -81,6 +92,8 @@ class LargeShards : public ::testing::Test {
     options.members[2].priority = 1;
     options.log_bytes = 4 * options.segment_bytes;
   }
+
+  static void limit_log(NodeOptions& options) { options.log_bytes = 4 * options.segment_bytes; }
 
   Machine& machine(NodeId id) { return cluster_->machine(id); }
   void run_for(Duration time) { cluster_->world.run_for(time); }
@@ -120,13 +133,52 @@ class LargeShards : public ::testing::Test {
     return on_runtime(
         id, [](Runtime& runtime, const Done& done) { runtime.remove(kFirstGroup, false, done); });
   }
+  Outcome join(NodeId id) {
+    return on_runtime(id,
+                      [](Runtime& runtime, const Done& done) { runtime.join(kFirstGroup, done); });
+  }
+  Group leader() { return cluster_->group(cluster_->leader()); }
+  // Takes the replica of the third node out of the group, and leaves an empty one there.
+  void empty_third() {
+    ASSERT_TRUE(cluster_->await(leader().remove(kThird)).done());
+    ASSERT_TRUE(remove_replica(kThird).done());
+    static_cast<void>(cluster_->envs.at(kThird)->files().remove("/shard"));
+    ASSERT_TRUE(join(kThird).done());
+  }
+  // Proposes a command every 10 ms at a random node, without waiting for the outcomes.
+  void start_load(std::size_t bytes) {
+    cluster_->world.after(10ms, [this, bytes] {
+      if (const NodeId id{cluster_->world.random().between(1, 3)}; machine(id).up()) {
+        const Bytes command = Registers::command(sim::Act::kPut, "filler", std::string(bytes, 'x'));
+        cluster_->group(id).propose(command.text(), [](auto) {});
+      }
+      if (has_load_) {
+        start_load(bytes);
+      }
+    });
+    has_load_ = true;
+  }
+  void stop_load() {
+    has_load_ = false;
+    run_for(5s);
+  }
+  std::ptrdiff_t segments_of(NodeId id) { return files_in(id, "/data/log/"); }
   std::ptrdiff_t files_in(NodeId id, std::string_view folder) {
     return std::ranges::count_if(machine(id).disk().paths(), [&](const std::string& path) {
       return path.starts_with(folder) && (path.ends_with("/registers") || path.ends_with(".log"));
     });
   }
 
+  // The budget of limit_log(), and the four segments by which the log may exceed it.
+  static constexpr std::ptrdiff_t kMaxSegments = 8;
+
+  std::uint64_t seed_ = 1;
+  bool has_load_ = false;
   std::set<NodeId> hanging_;
+  bool restores_hang_too_ = true;
+  std::set<NodeId> restored_;
+  std::set<NodeId> slow_;
+  std::set<NodeId> failing_applies_;
   std::set<NodeId> failing_opens_;
   std::set<NodeId> failing_restores_;
   std::set<NodeId> failing_flushes_;
@@ -238,6 +290,162 @@ TEST_F(LargeShards, ALeaderAvoidsAMemberThatHasFailedWhileTheGroupWasQuiescent) 
   EXPECT_EQ(status(kSecond).role, Role::kLeader);
 }
 
+TEST_F(LargeShards, ALeaderThatLeavesChoosesTheMemberThatHasAppliedMost) {
+  begin([](NodeOptions& options) { options.members[0].priority = 1; });
+  slow_ = {kFirst};
+  start_load(1);
+  run_for(1s);
+  lead(kThird);
+  run_for(5s);
+  ASSERT_EQ(cluster_->leader(), kThird);
+  ASSERT_TRUE(cluster_->transfer_to_best_successor(kThird).done());
+  run_for(100ms);
+  EXPECT_EQ(status(kSecond).role, Role::kLeader);
+}
+
+// ---- Promotions
+
+TEST_F(LargeShards, ALearnerBecomesAVoterOnlyAfterItsRestoreEvenUnderLoad) {
+  begin(limit_log);
+  lead(kFirst);
+  write(100, 10'000);
+  empty_third();
+  hanging_ = {kThird};
+  EXPECT_EQ(cluster_->await(leader().add({kThird, "n3:7000"})).result, "learner");
+  start_load(1);
+  run_for(20s);
+  ASSERT_EQ(events_[Kind::kSnapshotInstalled], 1);
+  EXPECT_EQ(status(kFirst).voters.size(), 2U);
+  EXPECT_EQ(cluster_->await(leader().promote(kThird)).why, Refusal::kNotReady);
+  hanging_.clear();
+  run_for(3s);
+  EXPECT_EQ(status(kFirst).voters.size(), 3U);
+}
+
+TEST_F(LargeShards, ALearnerWhoseRestoreFailsStaysALearner) {
+  begin(limit_log);
+  lead(kFirst);
+  write(100, 10'000);
+  empty_third();
+  failing_restores_ = {kThird};
+  ASSERT_TRUE(cluster_->await(leader().add({kThird, "n3:7000"})).done());
+  run_for(10s);
+  EXPECT_EQ(status(kFirst).voters.size(), 2U);
+}
+
+// ---- A replica that cannot apply
+
+TEST_F(LargeShards, AFailedReplicaStaysWithinTheBudgetAndCanBeReplaced) {
+  begin(limit_log);
+  lead(kFirst);
+  failing_applies_ = {kThird};
+  write(300, 10'000);
+  EXPECT_LE(segments_of(kThird), kMaxSegments);
+
+  // The other group needs the third node for its quorum, and the failed replica still votes.
+  stop(kFirst);
+  EXPECT_EQ(status(kSecond).role, Role::kLeader);
+  const Bytes command = Registers::command(sim::Act::kPut, "k", std::string(10'000, 'x'));
+  const Group other = cluster_->node(kThird).group(kOtherGroup);
+  for (int i = 0; i < 100; ++i) {
+    ASSERT_TRUE(cluster_->await(other.propose(command.text())).done());
+    run_for(10ms);
+  }
+  EXPECT_LE(segments_of(kThird), 2 * kMaxSegments);
+  start(kFirst);
+
+  ASSERT_TRUE(cluster_->append("a").done());
+  failing_applies_.clear();
+  empty_third();
+  ASSERT_TRUE(cluster_->await(leader().add({kThird, "n3:7000"})).done());
+  run_for(3s);
+  EXPECT_EQ(status(kThird).voters.size(), 3U);
+  EXPECT_EQ(cluster_->read(kThird), "a");
+}
+
+TEST_F(LargeShards, AHangingReplicaStaysWithinTheBudgetAndCatchesUpAfterwards) {
+  begin(limit_log);
+  lead(kFirst);
+  hanging_ = {kThird};
+  write(1000, 10'000);
+  EXPECT_LE(segments_of(kThird), kMaxSegments);
+  ASSERT_TRUE(cluster_->append("a").done());
+  hanging_.clear();
+  run_for(3s);
+  EXPECT_EQ(cluster_->read(kThird), "a");
+}
+
+TEST_F(LargeShards, ARestoreThatWaitsBehindAnotherGroupStaysWithinTheBudget) {
+  begin([](NodeOptions& options) {
+    limit_log(options);
+    options.apply_threads = 1;
+  });
+  lead(kFirst);
+  write(100, 10'000);
+  empty_third();
+  const auto unblocked = cluster_->envs.at(kThird)->make_notification();
+  const auto block = [unblocked](const StateMachine& /*machine*/) {
+    unblocked->wait();
+    return true;
+  };
+  static_cast<void>(cluster_->node(kThird).group(kOtherGroup).read(block, ReadKind::kLocal));
+  ASSERT_TRUE(cluster_->await(leader().add({kThird, "n3:7000"})).done());
+  run_for(1s);
+  ASSERT_EQ(events_[Kind::kSnapshotInstalled], 1);
+  write(300, 10'000);
+  EXPECT_LE(segments_of(kThird), kMaxSegments);
+  unblocked->notify();
+  run_for(5s);
+  EXPECT_EQ(status(kFirst).voters.size(), 3U);
+}
+
+TEST_F(LargeShards, ALeaderThatCannotHandOverStaysWithinTheBudget) {
+  begin(limit_log);
+  hanging_ = {kFirst, kSecond, kThird};
+  start_load(5'000);
+  run_for(20s);
+  stop_load();
+  for (const NodeId id : {kFirst, kSecond, kThird}) {
+    EXPECT_LE(segments_of(id), kMaxSegments);
+  }
+  hanging_.clear();
+  run_for(3s);
+  EXPECT_TRUE(cluster_->append("a").done());
+}
+
+TEST_F(LargeShards, ASlowReplicaCatchesUpByItself) {
+  begin(limit_log);
+  lead(kFirst);
+  slow_ = {kThird};
+  write(300, 10'000);
+  ASSERT_TRUE(cluster_->append("a").done());
+  run_for(10s);
+  EXPECT_EQ(cluster_->read(kThird), "a");
+}
+
+// After the restart, the new leader does not know what is committed until a paused replica has
+// accepted the first entry of the new term.
+TEST_F(LargeShards, AGroupWithPausedReplicasRecoversFromAPoisonCommand) {
+  begin(limit_log);
+  lead(kFirst);
+  ASSERT_TRUE(cluster_->append("a").done());
+  failing_applies_ = {kSecond, kThird};
+  start_load(5'000);
+  run_for(5s);
+  stop_load();
+  ASSERT_GT(status(kFirst).last, status(kSecond).last);
+  stop(kFirst);
+  start(kFirst);
+  EXPECT_EQ(status(kFirst).committed, status(kFirst).last);
+  for (const NodeId id : {kSecond, kThird}) {
+    failing_applies_.erase(id);
+    stop(id);
+    start(id);
+  }
+  ASSERT_TRUE(cluster_->append("b").done());
+  EXPECT_EQ(cluster_->read(kThird), "ab");
+}
+
 // ---- A replica that fails
 
 TEST_F(LargeShards, AShardThatCannotOpenStopsNoOtherAndNeverVotes) {
@@ -271,7 +479,7 @@ TEST_F(LargeShards, AFailedReplicaIsReplacedOnlyAfterTheGroupHasCommittedItsRemo
   start(kThird);
   lead(kFirst);
   ASSERT_THAT(status(kThird).trouble, HasSubstr("restore() fails"));
-  EXPECT_THAT(remove_replica(kThird).detail, HasSubstr("no leader has confirmed"));
+  EXPECT_THAT(remove_replica(kThird).detail, HasSubstr("still a member"));
 
   machine(kSecond).pause();
   const auto removed = cluster_->group(kFirst).remove(kThird);
@@ -283,14 +491,175 @@ TEST_F(LargeShards, AFailedReplicaIsReplacedOnlyAfterTheGroupHasCommittedItsRemo
 
   failing_restores_.clear();
   static_cast<void>(cluster_->envs.at(kThird)->files().remove("/shard"));
-  ASSERT_TRUE(on_runtime(kThird, [](Runtime& runtime, const Done& done) {
-                runtime.join(kFirstGroup, done);
-              }).done());
+  ASSERT_TRUE(join(kThird).done());
   ASSERT_TRUE(cluster_->await(cluster_->group(cluster_->leader()).add({kThird, "n3:7000"})).done());
   run_for(3s);
   EXPECT_EQ(status(kThird).voters.size(), 3U);
   EXPECT_EQ(cluster_->read(kThird), "a");
 }
+
+TEST_F(LargeShards, EachStepOfAReplacementCanBeRepeated) {
+  begin();
+  lead(kFirst);
+  ASSERT_TRUE(cluster_->append("a").done());
+  EXPECT_EQ(remove_replica(kThird).why, Refusal::kInvalid) << "the node is still a member";
+  ASSERT_TRUE(join(kThird).done());
+  EXPECT_EQ(cluster_->read(kThird), "a") << "join() keeps the replica";
+
+  for (int i = 0; i < 2; ++i) {
+    ASSERT_TRUE(cluster_->await(leader().remove(kThird)).done());
+    ASSERT_TRUE(remove_replica(kThird).done());
+  }
+  empty_third();
+  empty_third();
+  ASSERT_TRUE(join(kThird).done());
+  EXPECT_EQ(cluster_->await(leader().add({kThird, "n3:7000"})).result, "learner");
+  run_for(3s);
+  EXPECT_EQ(cluster_->await(leader().add({kThird, "n3:7000"})).result, "voter");
+  EXPECT_TRUE(cluster_->await(leader().promote(kThird)).done());
+  EXPECT_EQ(cluster_->await(leader().add({kThird, "n4:7000"})).why, Refusal::kInvalid);
+  EXPECT_EQ(cluster_->read(kThird), "a");
+}
+
+TEST_F(LargeShards, AReplacementCanBeRepeatedDuringTheCopy) {
+  begin([](NodeOptions& options) {
+    limit_log(options);
+    options.snapshot_bytes_per_second = 1'000;
+  });
+  lead(kFirst);
+  write(100, 10'000);
+  empty_third();
+  ASSERT_TRUE(cluster_->await(leader().add({kThird, "n3:7000"})).done());
+  while (status(kThird).leader != kFirst) {
+    run_for(100us);
+  }
+  ASSERT_EQ(events_[Kind::kSnapshotInstalled], 0);
+  empty_third();
+}
+
+TEST_F(LargeShards, RepeatedAddsDoNotDelayThePromotion) {
+  begin();
+  lead(kFirst);
+  empty_third();
+  for (int i = 0; cluster_->await(leader().add({kThird, "n3:7000"})).result != "voter"; ++i) {
+    ASSERT_LT(i, 300);
+    run_for(10ms);
+  }
+}
+
+TEST_F(LargeShards, ARemovalThatIsNotCommittedIsNoReachedGoal) {
+  begin();
+  lead(kFirst);
+  machine(kSecond).pause();
+  const auto first = leader().remove(kThird);
+  const Outcome repeated = cluster_->await(leader().remove(kThird));
+  EXPECT_EQ(repeated.why, Refusal::kChangePending);
+  EXPECT_EQ(remove_replica(kThird).why, Refusal::kNotReady);
+}
+
+// ---- Random faults
+
+// One replica breaks and is repaired, while machines crash, disks hang and links fail.
+class BrokenShardUnderFaults : public LargeShards, public ::testing::WithParamInterface<int> {
+ protected:
+  void SetUp() override {
+    seed_ = static_cast<std::uint64_t>(GetParam());
+    begin(limit_log);
+    ASSERT_TRUE(cluster_->append("a").done());
+    const auto machines = [this] {
+      return std::vector{&machine(kFirst), &machine(kSecond), &machine(kThird)};
+    };
+    faults_.emplace(cluster_->world, Faults::Setup{.seed = seed_, .max_gap = 4s},
+                    Faults::Cluster{machines, [this] { return &machine(cluster_->last_leader); }});
+    faults_->start();
+    start_load(2'000);
+  }
+  void end_faults() {
+    faults_->stop();
+    cluster_->start_all();
+    run_for(10s);
+  }
+
+  // Lets the load run for 30 s. Before the broken replica pauses, each start may add some segments.
+  void expect_bounded_log() {
+    const std::uint64_t first_life = machine(kThird).life();
+    run_for(30s);
+    const auto starts = static_cast<std::ptrdiff_t>(machine(kThird).life() - first_life);
+    EXPECT_LE(segments_of(kThird), kMaxSegments + 3 * starts);
+  }
+
+  // Runs a step of the replacement, and returns whether it is done. The node may crash meanwhile.
+  bool run_step(NodeId id, const std::function<void(Runtime&, const Done&)>& call) {
+    const auto outcome = std::make_shared<std::optional<Outcome>>();
+    const std::uint64_t life = machine(id).life();
+    if (machine(id).up()) {
+      cluster_->node(id).with_runtime(
+          [&](Runtime& runtime) { call(runtime, [outcome](Outcome got) { *outcome = got; }); });
+    }
+    cluster_->run_until(
+        [&] { return *outcome || !machine(id).up() || machine(id).life() != life; });
+    EXPECT_FALSE(*outcome && (*outcome)->why == Refusal::kInvalid) << describe(**outcome);
+    return *outcome && (*outcome)->done();
+  }
+  bool run_at_leader(const std::function<Future<Outcome>(const Group&)>& call) {
+    const NodeId id = cluster_->last_leader;
+    return run_step(id, [&](Runtime&, const Done& done) { call(cluster_->group(id)).then(done); });
+  }
+  // Runs the replacement of the guide. The operator's program crashes after one step in five.
+  bool try_to_replace() {
+    const auto goes_on = [this] { return !cluster_->world.random().one_in(5); };
+    const auto remove = [](Runtime& it, const Done& done) { it.remove(kFirstGroup, false, done); };
+    if (!run_at_leader([](const Group& group) { return group.remove(kThird); }) || !goes_on() ||
+        !run_step(kThird, remove) || !goes_on() || !machine(kThird).up()) {
+      return false;
+    }
+    machine(kThird).disk().lose("/shard");
+    failing_applies_.clear();
+    restored_.clear();
+    hanging_ = {kThird};
+    return run_step(kThird, [](Runtime& it, const Done& done) { it.join(kFirstGroup, done); }) &&
+           goes_on() &&
+           run_at_leader([](const Group& group) { return group.add({kThird, "n3:7000"}); }) &&
+           goes_on();
+  }
+
+  std::optional<Faults> faults_;
+};
+
+TEST_P(BrokenShardUnderFaults, AFailedReplicaIsReplaced) {
+  failing_applies_ = {kThird};
+  expect_bounded_log();
+  for (int attempts = 0; !try_to_replace(); ++attempts) {
+    ASSERT_LT(attempts, 500);
+    hanging_.clear();
+    run_for(200ms);
+  }
+  run_for(10s);
+  end_faults();
+  // The restore hangs, unless a crash has moved it to the start of the node.
+  EXPECT_TRUE(status(cluster_->leader()).voters.size() == 2 || restored_.contains(kThird));
+  hanging_.clear();
+  run_for(20s);
+  EXPECT_EQ(status(cluster_->leader()).voters.size(), 3U);
+  EXPECT_EQ(cluster_->read(kThird), "a");
+}
+
+TEST_P(BrokenShardUnderFaults, AHangingReplicaIsNoSuccessorAndCatchesUp) {
+  hanging_ = {kThird};
+  restores_hang_too_ = false;  // a replica that restores may exceed the budget
+  expect_bounded_log();
+  end_faults();
+  ASSERT_NE(cluster_->leader(), kThird);
+  const NodeId other = cluster_->leader() == kFirst ? kSecond : kFirst;
+  ASSERT_TRUE(cluster_->transfer_to_best_successor(cluster_->leader()).done());
+  run_for(100ms);
+  EXPECT_EQ(cluster_->leader(), other);
+  hanging_.clear();
+  run_for(10s);
+  EXPECT_EQ(cluster_->read(kThird), "a");
+}
+
+INSTANTIATE_TEST_SUITE_P(Seeds, BrokenShardUnderFaults, ::testing::Range(1, 9));
 
 // ---- The second copy
 

@@ -246,7 +246,7 @@ TEST_F(NodeRepair, Rule12AReplicaWithAnUnidentifiedLossDoesNotVoteUntilItHasCaug
   EXPECT_GT(term_of(victim, GroupId{8}), Term{});
   machine(victim).crash(Survival::kNone);
   start(victim);
-  EXPECT_EQ(fate_of(join(victim, GroupId{8})), Fate::kRefused) << "it is there";
+  EXPECT_EQ(fate_of(begin(victim, GroupId{8}, alone)), Fate::kRefused) << "it is there";
   EXPECT_GT(term_of(victim, GroupId{8}), Term{});
   start(other);
   put_until_done("after", "1");
