@@ -13,7 +13,7 @@ Severity RuntimeLog::choose_severity(const RuntimeEvent& event) const {
   const bool has_left = (event.kind == NodeEvent::Kind::kPeerDown ||
                          event.topic == RuntimeEvent::Topic::kConnectFailed) &&
                         !roles_.empty() && !roles_.contains(event.node);
-  if (awaits_start || has_left || event.topic == RuntimeEvent::Topic::kProgress) {
+  if (awaits_start || has_left || event.is_progress()) {
     return Severity::kInfo;
   }
   switch (event.kind) {

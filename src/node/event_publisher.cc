@@ -175,9 +175,17 @@ void EventPublisher::on_machine_work(MachineWork what, Duration took) {
   machine_work_[static_cast<std::size_t>(what)].add(took);
 }
 
-// Keeps failed connections off standard error, because they occur at each start of a cluster.
+// Keeps failed connections off standard error, because they occur at each start of a cluster. Adds
+// advice about an option that only the library has.
 void EventPublisher::on_runtime_event(const RuntimeEvent& event) {
-  if (on_event_ || event.topic != RuntimeEvent::Topic::kConnectFailed) {
+  if (event.topic == RuntimeEvent::Topic::kSnapshotSent) {
+    RuntimeEvent advised = event;
+    advised.topic = RuntimeEvent::Topic::kProblem;
+    advised.fields.push_back({"advice",
+                              "if this member was only absent for a while, raise "
+                              "NodeOptions::log_bytes, so that it can catch up from the log"});
+    RuntimeObserver::on_runtime_event(advised);
+  } else if (on_event_ || event.topic != RuntimeEvent::Topic::kConnectFailed) {
     RuntimeObserver::on_runtime_event(event);
   }
 }

@@ -31,12 +31,16 @@ struct RuntimeEvent {
     kConnectFailed,  // `node` does not accept connections, perhaps because it has not started yet
     kStall,          // the state machine applies nothing (ApplyStallDetector)
     kProgress,       // a step of normal work, which programs do not receive
+    kSnapshotSent,   // a step of normal work, which a larger log might have avoided
   };
 
   // Returns a text of the form `message (name value, name value): error; advice`. The last two
   // parts are the fields with these names.
   [[nodiscard]] std::string text() const;
   [[nodiscard]] NodeEvent to_node_event() const;
+  [[nodiscard]] bool is_progress() const {
+    return topic == Topic::kProgress || topic == Topic::kSnapshotSent;
+  }
 
   Constant message;
   Fields fields = {};

@@ -64,7 +64,7 @@ class RuntimeObserver {
   virtual void on_runtime_event(const RuntimeEvent& event) {
     if (event.kind != NodeEvent::Kind::kNote) {
       on_event(event.to_node_event());
-    } else if (event.topic != RuntimeEvent::Topic::kProgress) {
+    } else if (!event.is_progress()) {
       RuntimeObserver::on_event(event.to_node_event());
     }
   }

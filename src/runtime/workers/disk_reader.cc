@@ -359,8 +359,11 @@ void DiskReader::on_send_snapshot_piece(const DiskReaderTask& task, SendSnapshot
     return;  // an old request: this node has already offered a newer snapshot
   }
   if (!transfer.begun && want.size > 0) {
-    log_progress(observer_, task.group, "sending a snapshot",
-                 {{"peer", piece.to}, {"snapshot", describe(want.snapshot.last)}});
+    report_event(observer_,
+                 {.message = "sending a snapshot",
+                  .fields = {{"peer", piece.to}, {"snapshot", describe(want.snapshot.last)}},
+                  .group = task.group,
+                  .topic = RuntimeEvent::Topic::kSnapshotSent});
   }
   transfer.last_activity = env_.now();
   transfer.begun = true;
