@@ -10,10 +10,13 @@
 #include <rocksdb/db.h>
 #include <rocksdb/utilities/write_batch_with_index.h>
 
+#include <algorithm>
 #include <fstream>
 #include <memory>
+#include <optional>
 #include <stdexcept>
 #include <string>
+#include <vector>
 
 using Database = std::shared_ptr<rocksdb::DB>;
 using quorate::Result;
@@ -44,8 +47,14 @@ class Shard : public quorate::StateMachine {
     without_log_.disableWAL = true;
   }
 
-  // Returns the value of a key, or an empty string if there is none.
-  std::string get(const std::string& key) const { return read(values_ + key); }
+  // Returns the value of a key, or an empty string if there is none. Any thread may call this
+  // function. During a restore, the shard is incomplete and has no position, so it returns nullopt.
+  std::optional<std::string> get(const std::string& key) const {
+    std::vector<std::string> found;  // MultiGet() reads both keys from the same state
+    const auto statuses = db_->MultiGet({}, {position_key(), values_ + key}, &found);
+    std::ranges::for_each(statuses, check);
+    return statuses[0].ok() ? std::optional{found[1]} : std::nullopt;
+  }
 
   // Deletes all keys of this shard durably, together with its position.
   void erase() {

@@ -91,13 +91,24 @@ std::string move_shard(const Group& shard, NodeId from, const Member& to, Change
 // Deletes the data only after the node has removed the group, which it refuses while it is a
 // member. After a crash between these steps, the drop can be repeated.
 std::string drop_shard(Node& node, const Database& db, GroupId id) {
-  if (std::ranges::count(node.status().get().value(), id, &GroupStatus::group) > 0) {
-    if (const Outcome removed = node.remove(id).get(); !removed.done()) {
-      return describe(removed);
-    }
+  if (const Outcome removed = node.remove(id).get(); !removed.done()) {
+    return describe(removed);
   }
   Shard{db, id}.erase();
   return "ok";
+}
+
+// Reads RocksDB on this thread, where a slow read delays no command. The empty read before it waits
+// until this node has applied all acknowledged commands, or has finished a restore.
+std::string get(const Group& shard, const Database& db, const std::string& key) {
+  while (true) {
+    if (const auto barrier = shard.read([](const Shard&) { return true; }).get(); !barrier) {
+      return describe(barrier.outcome);
+    }
+    if (const auto value = Shard{db, shard.id()}.get(key)) {
+      return *value;
+    }
+  }
 }
 
 std::string answer(Node& node, const Database& db, const NodeOptions& options, Changes& changes,
@@ -119,8 +130,7 @@ std::string answer(Node& node, const Database& db, const NodeOptions& options, C
     return outcome.done() ? outcome.result : describe(outcome);
   }
   if (verb == "get") {
-    const auto value = shard.read([&rest](const Shard& state) { return state.get(rest); }).get();
-    return value ? *value : describe(value.outcome);
+    return get(shard, db, rest);
   }
   if (verb == "backup") {
     return text_of(shard.backup(rest).get());
@@ -146,6 +156,8 @@ void run(NodeOptions options) {
   options.groups = {};
   options.snapshot_after_bytes = 0;  // the state is on disk, so flush() can shorten the log
   options.apply_threads = 4;         // so that a slow shard does not delay the others
+  // A node that misses less than three quarters of this much copies no shard when it returns.
+  options.log_bytes = std::uint64_t{2} << 30U;
   Changes changes;
   options.on_event = [&changes](const NodeEvent& event) {
     using enum NodeEvent::Kind;

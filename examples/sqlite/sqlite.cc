@@ -131,7 +131,6 @@ class Database : public quorate::StateMachine {
     db_ = connect(file_);
     execute(db_, "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL").value();
     execute(db_, "CREATE TABLE IF NOT EXISTS quorate AS SELECT '' AS position, 0 AS time").value();
-    reader_ = connect(file_, SQLITE_OPEN_READONLY);
     return persisted();
   }
   Result<std::string> persisted() override {
@@ -181,12 +180,6 @@ class Database : public quorate::StateMachine {
     return {};
   }
 
-  // Executes SQL that only reads, with the time of this member.
-  Result<std::string> query(const std::string& sql) const {
-    sql_time = local_time();
-    return execute_for_user(reader_, sql);
-  }
-
  private:
   void begin() { sql_time = std::stoll(execute(db_, "BEGIN; SELECT time FROM quorate").value()); }
 
@@ -215,15 +208,29 @@ class Database : public quorate::StateMachine {
 
   std::string file_;
   Connection db_;
-  Connection reader_;
 };
 
-std::string answer(const quorate::Group& group, const std::string& line) {
+// Executes SQL that only reads, on this thread, where a slow query delays no command. The empty
+// read before it waits until this member has applied all acknowledged commands. SQLite shows a
+// batch and a restore only when they are complete.
+std::string query(const quorate::Group& group, const std::string& folder, const std::string& sql) {
+  if (const auto barrier = group.read([](const Database&) { return true; }).get(); !barrier) {
+    return describe(barrier.outcome);
+  }
+  try {
+    sql_time = local_time();
+    const Connection reader = connect(folder + "/database.sqlite", SQLITE_OPEN_READONLY);
+    const auto rows = execute_for_user(reader, sql);
+    return rows ? *rows : rows.error().message;
+  } catch (const std::runtime_error& failure) {
+    return failure.what();
+  }
+}
+
+std::string answer(const quorate::Group& group, const std::string& folder,
+                   const std::string& line) {
   if (strncasecmp(line.c_str(), "SELECT", 6) == 0) {
-    const auto rows = group.read([&](const Database& db) { return db.query(line); }).get();
-    return !rows               ? describe(rows.outcome)
-           : rows->has_value() ? rows->value()
-                               : rows->error().message;
+    return query(group, folder, line);
   }
   const quorate::Outcome outcome =
       line == ".snapshot" ? group.snapshot().get()
@@ -241,7 +248,7 @@ int main(int argc, char** argv) {
     return 1;
   }
   for (std::string line; std::getline(std::cin, line);) {
-    std::cout << answer(node->group(), line) << std::endl;
+    std::cout << answer(node->group(), options->directory, line) << std::endl;
   }
   return 0;
 }

@@ -208,7 +208,8 @@ struct Task {
 };
 
 #include "conformance-1.inc"
-#include "reads-4.inc"
+#include "reads-2.inc"
+#include "reads-5.inc"
 #include "requests-2.inc"
 #include "typed-1.inc"
 #include "typed-3.inc"
@@ -286,9 +287,10 @@ void sends_requests() {
   scheduled.get()();
 #include "reads-1.inc"
   expect(*fresh == 13 && *old == 13);
-#include "reads-2.inc"
-  expect(*own == 14 && *recent == 14);
+  expect(get(counter.group(), "key", [](const std::string& key) { return key; }) == "key");
 #include "reads-3.inc"
+  expect(*own == 14 && *recent == 14);
+#include "reads-4.inc"
 #include "requests-3.inc"
   pending.wait();
   const Node& node = *counter.node();
