@@ -77,7 +77,8 @@ writeFileSync(
   ].join("\n"),
 );
 const failed = save("check --replay votes.txt", 1);
-const simulated = save("sim --seed 7 --for 5s --nodes 3");
+// The last election of this run follows a crash of the leader.
+const simulated = save("sim --seed 12 --for 5s --nodes 3");
 
 await test("the page of a failed run opens at the violation and numbers the steps that lead to it", async () => {
   const page = await openRun(failed);
