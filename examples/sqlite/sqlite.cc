@@ -210,9 +210,8 @@ class Database : public quorate::StateMachine {
   Connection db_;
 };
 
-// Executes SQL that only reads, on this thread, where a slow query delays no command. The empty
-// read before it waits until this member has applied all acknowledged commands. SQLite shows a
-// batch and a restore only when they are complete.
+// Reads on this thread, where a slow query delays no command. The empty read first waits for all
+// acknowledged commands. SQLite shows a batch or a restore only when it is complete.
 std::string query(const quorate::Group& group, const std::string& folder, const std::string& sql) {
   if (const auto barrier = group.read([](const Database&) { return true; }).get(); !barrier) {
     return describe(barrier.outcome);
@@ -227,14 +226,9 @@ std::string query(const quorate::Group& group, const std::string& folder, const 
   }
 }
 
-std::string answer(const quorate::Group& group, const std::string& folder,
-                   const std::string& line) {
-  if (strncasecmp(line.c_str(), "SELECT", 6) == 0) {
-    return query(group, folder, line);
-  }
-  const quorate::Outcome outcome =
-      line == ".snapshot" ? group.snapshot().get()
-                          : group.propose(std::to_string(local_time()) + " " + line).get();
+std::string update(const quorate::Group& group, const std::string& line) {
+  const std::string command = std::to_string(local_time()) + " " + line;
+  const auto outcome = line == ".snapshot" ? group.snapshot().get() : group.propose(command).get();
   return !outcome.done() ? describe(outcome) : outcome.result.empty() ? "ok" : outcome.result;
 }
 
@@ -248,7 +242,9 @@ int main(int argc, char** argv) {
     return 1;
   }
   for (std::string line; std::getline(std::cin, line);) {
-    std::cout << answer(node->group(), options->directory, line) << std::endl;
+    const bool is_read = strncasecmp(line.c_str(), "SELECT", 6) == 0;
+    const quorate::Group group = node->group();
+    std::cout << (is_read ? query(group, options->directory, line) : update(group, line)) << '\n';
   }
   return 0;
 }
