@@ -399,9 +399,11 @@ Result<std::unique_ptr<server::ClientPort>> SimulatedServer::open_port(
     const server::ServerConfig& /*config*/, const rpc::Router& router, tls::TlsPort* /*tls*/) {
   const auto on_overload = [&shared = shared_,
                             refuses_reads = refuses_reads_](std::string_view path) {
-    // The simulated clients are too few to overload a member, except for its queues of long reads.
+    // The simulated clients are too few to overload a member, except for its queues of long reads,
+    // and the log of a leader whose store applies nothing.
     const bool is_read = path.ends_with("/Range") || path.ends_with("/Txn");
-    if (!(is_read && refuses_reads) && !path.ends_with("/Usage")) {
+    if (!(is_read && refuses_reads) && !path.ends_with("/Usage") &&
+        shared.stalled_store == nullptr) {
       shared.note("a member answers " + std::string{path} + " with `too many requests`");
     }
   };
