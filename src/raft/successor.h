@@ -22,7 +22,7 @@ struct PossibleSuccessor {
 
 // The conditions that depend on the reason for the change of the leader.
 struct SuccessorConditions {
-  // What counts most among the responsive peers.
+  // The first criterion by which choose_successor() ranks the responsive peers.
   enum class Preference : std::uint8_t {
     kApplied,   // the successor shall serve soon
     kPriority,  // `min_applied` ensures that the successor can serve

@@ -12,7 +12,7 @@
 
 namespace quorate {
 
-// What the leader's committed configuration says about a node.
+// The leader's answer to whether its committed configuration contains a node.
 struct ConfirmedMembership {
   enum class Verdict : std::uint8_t {
     kUnknown,  // no leader has answered, or a membership change is in progress

@@ -49,7 +49,7 @@ class CommandObserver {
   virtual void on_callback_error(const Error& error) = 0;
 };
 
-// What all commands of a batch have in common. RequestConditions describes most fields.
+// Commands can share a batch only if their keys are equal. RequestConditions explains most fields.
 struct BatchKey {
   GroupId group;
   RequestRoute route = RequestRoute::kThisMember;

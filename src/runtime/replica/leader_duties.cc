@@ -153,8 +153,8 @@ LeaderDuties::Request LeaderDuties::prefer_better_leader(const Raft& raft, Insta
 // receives, within a round, all entries that were committed when the round began (dissertation
 // 4.2.1). While clients write, a distant learner never has all entries that are committed now.
 //
-// The learner must also have applied the log: at least up to the latest configuration, and as far
-// as the leader had when the previous round began. Its restore could otherwise still fail. If the
+// A learner whose restore can still fail must not vote. So it must also have applied the latest
+// configuration, and all entries that the leader had applied when the previous round began. If the
 // core refuses the change, the leader tries again later.
 LeaderDuties::Request LeaderDuties::promote_learners(const Raft& raft,
                                                      const CommandAdmission& admission,

@@ -423,8 +423,8 @@ TEST_F(LargeShards, ASlowReplicaCatchesUpByItself) {
   EXPECT_EQ(cluster_->read(kThird), "a");
 }
 
-// After the restart, the new leader does not know what is committed until a paused replica has
-// accepted the first entry of the new term.
+// A new leader learns the commit index only by committing an entry of its own term. So a paused
+// replica must accept that entry.
 TEST_F(LargeShards, AGroupWithPausedReplicasRecoversFromAPoisonCommand) {
   begin(limit_log);
   lead(kFirst);
