@@ -67,6 +67,7 @@ struct Runtime::Parts {
 
   void work();
   Result<std::unique_ptr<PeerTransport>> open_transport();
+  [[nodiscard]] LoggedAddresses logged_addresses(GroupId group) const;
   Result<std::string> answer_discovery(const Bytes& question) const;
   void refuse_as_busy(std::function<void()> refuse);
   [[nodiscard]] Instant deadline(std::optional<Duration> timeout = {}) {
@@ -143,11 +144,22 @@ Result<std::unique_ptr<PeerTransport>> Runtime::Parts::open_transport() {
     return answer_discovery(request);
   };
   settings.on_refusal = options.on_refusal;
+  if (const auto group = options.group_with_addresses) {
+    settings.logged_addresses = [this, group] { return logged_addresses(*group); };
+  }
   settings.note = [this](const RuntimeEvent& event) { report_event(observer, event); };
   settings.remember = [this](std::string text) {
     workers.log_writer().save_known_peers(std::move(text));
   };
   return TcpPeerTransport::open(env, *actor, std::move(settings), storage.known_peers, driver);
+}
+
+LoggedAddresses Runtime::Parts::logged_addresses(GroupId group) const {
+  const Replica* replica = driver.find(group);
+  if (replica == nullptr || replica->poisoned()) {
+    return {};
+  }
+  return {Members::of(replica->raft().configuration()), replica->raft().basic_status().last};
 }
 
 Result<std::string> Runtime::Parts::answer_discovery(const Bytes& question) const {

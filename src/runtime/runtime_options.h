@@ -45,6 +45,9 @@ struct RuntimeOptions {
   // The address under which other nodes find this one. The default is the address in the
   // configurations of the groups or, if they have none, `listen`.
   std::optional<env::Address> advertised;
+  // If this is set, nodes may connect only from and to the addresses that the log of this group
+  // lists (logged_addresses.h). Otherwise, this node follows every address that a peer reports.
+  std::optional<GroupId> group_with_addresses;
   // Creates the transport to other nodes. The default is TCP.
   std::function<Result<std::unique_ptr<PeerTransport>>(env::Actor&, PeerTransportEvents&)>
       transport;

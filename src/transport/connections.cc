@@ -94,7 +94,9 @@ void OutboundConnection::dial() {
 Hello OutboundConnection::hello() const {
   Hello hello = context_.self;
   hello.to = peer_;
+  hello.to_address = env::describe(address());
   hello.channel = channel_;
+  hello.proof = context_.events.proof_for(hello);
   return hello;
 }
 
@@ -444,6 +446,8 @@ void InboundConnection::welcome() {
   const std::uint64_t version = *common_version(context_.self.versions, caller_.versions);
   Hello host = context_.self;
   host.to = caller_.from;
+  host.to_address = caller_.address;
+  host.proof = context_.events.proof_for(host);
   host.versions = {version, version};
   host.channel = caller_.channel;
   host.features &= caller_.features;

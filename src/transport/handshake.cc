@@ -56,7 +56,7 @@ std::string encode(const Hello& hello) {
   std::string out;
   wire::append(out, hello.cluster, hello.from, hello.incarnation, hello.to, hello.versions.lowest,
                hello.versions.highest, static_cast<std::uint64_t>(hello.channel), hello.features,
-               hello.address);
+               hello.address, hello.to_address, hello.proof.index, hello.proof.term);
   return out;
 }
 
@@ -73,20 +73,25 @@ Result<Hello> decode_hello(const Bytes& body) {
   decoder("channel", channel);
   decoder("features", hello.features);
   decoder("address", hello.address);
+  decoder("to_address", hello.to_address);
+  decoder("proof_index", hello.proof.index);
+  decoder("proof_term", hello.proof.term);
   if (hello.from == kNoNode) {
     decoder.fail("0 is not a node id");
   } else if (channel >= kChannels) {
     decoder.fail("channel " + std::to_string(channel) + " is unknown; sent by a newer Quorate?");
   } else if (hello.versions.lowest > hello.versions.highest) {
     decoder.fail("its lowest version is above its highest");
-  } else if (hello.address.size() > kMaxAddress) {
-    decoder.fail("its address has " + std::to_string(hello.address.size()) + " bytes");
+  } else if (const auto size = std::max(hello.address.size(), hello.to_address.size());
+             size > kMaxAddress) {
+    decoder.fail("its address has " + std::to_string(size) + " bytes");
   }
   if (decoder.failed()) {
     return decoder.error();
   }
   hello.channel = Channel{static_cast<std::uint8_t>(channel)};
   hello.address = printable(hello.address);
+  hello.to_address = printable(hello.to_address);
   return hello;
 }
 

@@ -5,7 +5,8 @@
 // version that both nodes support. The connecting node checks the welcome, and closes the
 // connection if it has reached the wrong node.
 //
-//     hello, welcome = cluster from incarnation to lowest highest channel features address rest
+//     hello, welcome = cluster from incarnation to lowest highest channel features address
+//                      to_address proof_index proof_term rest
 //     refusal        = reason text rest
 //
 // Numbers are varints (wire/writer.h). A text is its size and its bytes. `rest` is reserved for
@@ -40,8 +41,12 @@ struct Hello {
   NodeId to;                // the node that the sender wants to reach
   Versions versions;        // in a welcome, `lowest` and `highest` are the selected version
   Channel channel = Channel::kControl;
-  std::uint64_t features = 0;  // one bit for each feature; a feature is used if both nodes have it
-  std::string address;         // where other nodes reach the sender, `host:port`; empty if unknown
+  std::uint64_t features = 0;   // one bit for each feature; a feature is used if both nodes have it
+  std::string address;          // where other nodes reach the sender, `host:port`; empty if unknown
+  std::string to_address = {};  // where the sender reaches the node `to`
+  // The end of the sender's log, if this log lists both addresses
+  // (runtime/peers/logged_addresses.h).
+  LogPosition proof = {};
 
   friend bool operator==(const Hello&, const Hello&) = default;
 };

@@ -20,7 +20,9 @@ Hello n1() {
           .versions = {1, 2},
           .channel = Channel::kLog,
           .features = 0,
-          .address = "a:1"};
+          .address = "a:1",
+          .to_address = "b:2",
+          .proof = {Index{9}, Term{4}}};
 }
 Hello n2() {
   Hello hello = n1();

@@ -75,7 +75,16 @@ void Transport::greeted(InboundConnection& inbound) {
 
 // ---- Peers
 
-void Transport::advertise(std::string address) { context_->self.address = std::move(address); }
+void Transport::advertise(const std::string& address) {
+  if (std::exchange(context_->self.address, address) == address) {
+    return;
+  }
+  for (const auto& [id, peer] : peers_) {
+    for (const auto& link : peer.links) {
+      link->connect_now();
+    }
+  }
+}
 
 void Transport::set_peer(NodeId peer, const std::vector<env::Address>& addresses) {
   QUORATE_ASSERT(!addresses.empty());

@@ -92,6 +92,8 @@ class TransportEvents {
   // Checks whether a peer may connect to this node, and whether its incarnation is the expected
   // one. Called for incoming and outgoing connections. The peer receives the text of the error.
   virtual Result<void> admit(const Hello& peer) = 0;
+  // Returns Hello::proof for a hello or a welcome that this node is about to send.
+  virtual LogPosition proof_for(const Hello& /*own*/) { return {}; }
   // Returns the response for a node that belongs to no cluster yet. If this function returns an
   // error, that node receives its text.
   virtual Result<std::string> on_discovery_request(const Bytes& /*question*/) {
@@ -143,8 +145,9 @@ class Transport {
   // chooses if `at` has port 0.
   Result<env::Address> listen(const env::Address& at);
 
-  // Changes the address that this node reports to its peers.
-  void advertise(std::string address);
+  // Changes the address that this node reports to its peers. Connects to them without a delay,
+  // because they may have refused the earlier address.
+  void advertise(const std::string& address);
   // Adds a peer or changes its address. The transport keeps the peer connected until remove_peer().
   // An established connection stays open until it breaks, even if the address has changed.
   void set_peer(NodeId peer, const env::Address& address) {

@@ -10,6 +10,7 @@
 // caught up, and flag 2 marks a witness.
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <string>
 #include <vector>
@@ -31,6 +32,10 @@ struct Location {
   std::int32_t priority = 0;           // Member::priority
   std::string data{};                  // Member::data
   bool is_witness = false;             // Member::witness
+
+  [[nodiscard]] bool is_at(const env::Address& at) const {
+    return address == at || std::ranges::find(others, at) != others.end();
+  }
 
   friend bool operator==(const Location&, const Location&) = default;
 };

@@ -29,12 +29,12 @@ net::Hello hello_of(const TcpPeerTransport::TcpTransportSettings& settings) {
   return hello;
 }
 
-// Returns the address that the sender of the hello has reported, if it is usable.
-std::optional<env::Address> reported_address(const net::Hello& hello) {
-  if (env::Address socket{hello.address}; socket.is_path()) {
+// Returns an address of a hello, if it is usable.
+std::optional<env::Address> parse_reported(const std::string& address) {
+  if (env::Address socket{address}; socket.is_path()) {
     return socket;
   }
-  if (const auto parsed = env::Address::parse(hello.address); parsed && parsed->port != 0) {
+  if (const auto parsed = env::Address::parse(address); parsed && parsed->port != 0) {
     return *parsed;
   }
   return std::nullopt;
@@ -144,10 +144,30 @@ Result<void> TcpPeerTransport::admit(const net::Hello& peer) {
   if (is_new.value()) {
     share_known_peers();
   }
-  if (const auto address = reported_address(peer)) {
+  QUORATE_RETURN_IF_ERROR(check_addresses(peer));
+  if (const auto address = parse_reported(peer.address)) {
     add_reported_address(peer.from, *address);
   }
   return {};
+}
+
+LogPosition TcpPeerTransport::proof_for(const net::Hello& own) {
+  return settings_.logged_addresses ? settings_.logged_addresses().proof_for(own) : LogPosition{};
+}
+
+// A node that was reached at its registered address is no copy, even if its options name another
+// address. It advertises the registered one from then on. This comes before the check of the
+// caller, whose options may be stale as well.
+Result<void> TcpPeerTransport::check_addresses(const net::Hello& peer) {
+  if (!settings_.logged_addresses) {
+    return {};
+  }
+  const LoggedAddresses logged = settings_.logged_addresses();
+  QUORATE_RETURN_IF_ERROR(logged.check(settings_.identity.node, peer.to_address, peer.proof));
+  if (const auto own = parse_reported(peer.to_address)) {
+    advertise(*own);
+  }
+  return logged.check(peer.from, peer.address, peer.proof);
 }
 
 // Adds the address that a connecting node has reported. A leader may have moved, and this node may
@@ -241,7 +261,7 @@ void TcpPeerTransport::refused(NodeId peer, Channel /*channel*/, const net::Hand
 }
 
 void TcpPeerTransport::refused_caller(const net::Hello& caller) {
-  if (const auto address = reported_address(caller); address && settings_.on_refusal) {
+  if (const auto address = parse_reported(caller.address); address && settings_.on_refusal) {
     settings_.on_refusal(*address);
   }
 }

@@ -1,5 +1,5 @@
 // TcpPeerTransport: sends frame bodies over TCP (src/transport). It also refuses nodes that have
-// lost their disk, and exchanges the known peers with other nodes.
+// lost their disk or are at a wrong address, and exchanges the known peers with other nodes.
 #pragma once
 
 #include <functional>
@@ -12,6 +12,7 @@
 #include "env/env.h"
 #include "runtime/common/runtime_event.h"
 #include "runtime/peers/known_peer_incarnations.h"
+#include "runtime/peers/logged_addresses.h"
 #include "runtime/peers/peer_transport.h"
 #include "transport/transport.h"
 #include "wal/data_directory.h"
@@ -31,6 +32,7 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
     // Answers the request of a node that is not a member yet (discovery.h).
     std::function<Result<std::string>(const Bytes& request)> on_discovery_request;
     std::function<void(const env::Address&)> on_refusal;  // see RuntimeOptions
+    std::function<LoggedAddresses()> logged_addresses;    // empty: nodes may have any address
   };
   // Opens the ports. Requires: called by `actor`. `known_peers` and `events` outlive the result.
   static Result<std::unique_ptr<PeerTransport>> open(env::Env& env, env::Actor& actor,
@@ -54,6 +56,7 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
                    KnownPeers& known_peers, PeerTransportEvents& events);
 
   Result<void> admit(const net::Hello& peer) override;
+  LogPosition proof_for(const net::Hello& own) override;
   Result<std::string> on_discovery_request(const Bytes& request) override {
     return settings_.on_discovery_request(request);
   }
@@ -67,6 +70,7 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
   void on_problem(net::Problem problem, NodeId peer, const std::string& text) override;
 
   Instant remove_retired_peers();
+  Result<void> check_addresses(const net::Hello& peer);
   void add_reported_address(NodeId peer, const env::Address& address);
   void set_peer_addresses(NodeId node, std::vector<env::Address> candidates);
   void share_known_peers();

@@ -21,13 +21,20 @@ Configuration latest_of(const wal::RecoveredGroup& held) {
   return held.snapshot ? held.snapshot->configuration : Configuration{};
 }
 
-Result<Configuration> without_others(const Configuration& before, NodeId self) {
+Result<Configuration> without_others(const Configuration& before, NodeId self,
+                                     const std::vector<env::Address>& addresses) {
   auto members = Members::decode(before.context);
   QUORATE_RETURN_IF_ERROR(members);
   for (const NodeId other : before.members()) {
     if (other != self) {
       members->remove(other);
     }
+  }
+  if (const Location* own = members->find(self); own != nullptr && !addresses.empty()) {
+    Location moved = *own;
+    moved.address = addresses.front();
+    moved.others = {addresses.begin() + 1, addresses.end()};
+    members->set(std::move(moved));
   }
   Configuration configuration;
   configuration.voters = {self};
@@ -97,8 +104,8 @@ Result<Configuration> read_configuration(env::Files& files, const std::string& d
   return latest_of(*held);
 }
 
-Result<std::vector<ForcedGroup>> force_new_cluster(env::Files& files,
-                                                   const std::string& directory) {
+Result<std::vector<ForcedGroup>> force_new_cluster(env::Files& files, const std::string& directory,
+                                                   const std::vector<env::Address>& addresses) {
   const auto opened = open_intact_log(files, directory);
   QUORATE_RETURN_IF_ERROR(opened);
   wal::Wal& log = *opened->wal;
@@ -112,7 +119,7 @@ Result<std::vector<ForcedGroup>> force_new_cluster(env::Files& files,
     if (!before.contains(self)) {
       continue;  // the node was removed, or was never added
     }
-    const auto after = without_others(before, self);
+    const auto after = without_others(before, self, addresses);
     if (!after) {
       return Error{after.error().code, describe(group) + ": " + after.error().message};
     }

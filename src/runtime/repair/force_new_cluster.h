@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "env/actor.h"
 #include "env/files.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/types.h"
@@ -30,7 +31,10 @@ struct ForcedGroup {
 //
 // Fails without a change if the directory does not exist or is in use, if a log is corrupt, or if
 // this node is a member of no group. So the result is never empty.
-Result<std::vector<ForcedGroup>> force_new_cluster(env::Files& files, const std::string& directory);
+//
+// `addresses` replace those of this node in the configurations, unless they are empty.
+Result<std::vector<ForcedGroup>> force_new_cluster(env::Files& files, const std::string& directory,
+                                                   const std::vector<env::Address>& addresses = {});
 
 // Returns the latest configuration of a group in the directory of a stopped node. Fails if the
 // directory does not exist or is in use, or if a log is corrupt.

@@ -1,0 +1,29 @@
+// LoggedAddresses: the addresses of the members according to this node's log. They tell a member
+// from a copy of its directory, which has the same id and incarnation (ADR 45).
+//
+// Both nodes of a connection check the same two addresses: the one that the caller reports, and the
+// one that it has dialed. A node refuses an address that its log contradicts, unless the other node
+// has a newer log that lists both. So a node that has missed an update of an address still gets it.
+#pragma once
+
+#include <string>
+
+#include "base/result.h"
+#include "quorate/types.h"
+#include "runtime/common/members.h"
+#include "transport/handshake.h"
+
+namespace quorate {
+
+struct LoggedAddresses {
+  Members members;   // of the latest configuration; none if the log is not known
+  LogPosition last;  // the end of the log
+
+  // Returns Hello::proof for a hello of this node.
+  [[nodiscard]] LogPosition proof_for(const net::Hello& own) const;
+  // Fails if `node` must not be at `address`. `proof` comes from the other node's hello.
+  [[nodiscard]] Result<void> check(NodeId node, const std::string& address,
+                                   const LogPosition& proof) const;
+};
+
+}  // namespace quorate
