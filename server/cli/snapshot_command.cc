@@ -31,6 +31,7 @@ struct StatusArguments {
 struct ExtractArguments {
   migrate::MemberPaths paths;
   std::string file;
+  bool skips_damage = false;
 };
 
 int print(const StatusArguments& words) {
@@ -78,13 +79,51 @@ int restore(server::RestoreOptions options) {
   return 0;
 }
 
+void warn_about(const kv::StoreLosses& losses, const std::string& damage) {
+  fmt::print(stderr,
+             "WARNING: the store is damaged, so the snapshot has only its intact keys, and no old "
+             "revisions: {}\n",
+             damage);
+  for (const std::string& key : losses.keys) {
+    fmt::print(stderr, "  missing: the key {}\n", ctl::in_quotes(key));
+  }
+  for (const auto& [first, last] : losses.revisions) {
+    fmt::print(stderr, "  missing: changes of unknown keys from revision {} to {}\n", first,
+               last ? std::to_string(*last) : "the end");
+  }
+  if (!losses.revisions.empty()) {
+    fmt::print(
+        stderr,
+        "WARNING: the keys of these changes may be missing, have older values, or be back "
+        "after a\ndeletion. Later transactions that compare revisions may be missing too.\n");
+  }
+  if (losses.position) {
+    fmt::print(stderr,
+               "WARNING: the store has lost its position in the log, so the newest writes are "
+               "missing. Their\nkeys may be missing, have older values, or be back after a "
+               "deletion.\n");
+  }
+  if (losses.leases) {
+    fmt::print(stderr, "WARNING: some leases are lost. Their keys got leases of {} seconds.\n",
+               kv::kTtlOfLostLease);
+  }
+  if (losses.auth) {
+    fmt::print(stderr,
+               "WARNING: ALL USERS AND ROLES ARE LOST, AND AUTHENTICATION IS DISABLED. If the "
+               "cluster used\nthem, create them again before clients can reach the restored "
+               "member.\n");
+  }
+}
+
 void warn_about(const migrate::Extracted& extracted) {
   fmt::print(
       stderr,
       "WARNING: the snapshot lacks the writes that this member has not received, even if they\n"
       "were acknowledged. Its last writes may be ones that the cluster has never committed.\n"
       "If other members remain, use the one with the highest term, and then the highest index.\n");
-  if (!extracted.store_damage.empty()) {
+  if (extracted.losses) {
+    warn_about(*extracted.losses, extracted.store_damage);
+  } else if (!extracted.store_damage.empty()) {
     fmt::print(
         stderr,
         "WARNING: the store is damaged, so the Raft snapshot and the log were used instead: {}\n",
@@ -105,8 +144,10 @@ void warn_about(const migrate::Extracted& extracted) {
 int extract(const ExtractArguments& arguments) {
   rpc::silence_protobuf_log();
   env::PosixFiles files;
-  const auto extracted =
-      migrate::extract_snapshot(files, arguments.paths, arguments.file, ctl::ProgressLine{});
+  const auto on_damage =
+      arguments.skips_damage ? migrate::OnDamage::kSkip : migrate::OnDamage::kFail;
+  const auto extracted = migrate::extract_snapshot(files, arguments.paths, arguments.file,
+                                                   on_damage, ctl::ProgressLine{});
   if (!extracted) {
     return print_error("quorate snapshot", extracted.error());
   }
@@ -174,6 +215,8 @@ void add_extract(CLI::App& command, int& exit_code) {
       ->required();
   subcommand->add_option("FILE", arguments->file, "The snapshot to create")->required();
   subcommand->add_option("--wal-dir", arguments->paths.wal_dir, "The member's --wal-dir, if any");
+  subcommand->add_flag("--skip-damaged", arguments->skips_damage,
+                       "Leave out the keys that cannot be read, and list them");
   subcommand->footer(
       "Exit code 0: the file is written. 1: it is not. 2: a directory does not exist.");
   subcommand->callback([arguments, &exit_code] { exit_code = extract(*arguments); });

@@ -37,6 +37,11 @@ inline bool is_disk_error(const Error& error) {
   });
 }
 
+// Returns whether a read has failed because of the files, and not for a lack of resources.
+inline bool is_damage(const Error& error) {
+  return error.code == ErrorCode::kCorrupt || is_disk_error(error);
+}
+
 // Read access to an engine. Any number of threads may use a view at the same time. Only the owner
 // of the engine may read the engine itself.
 class EngineReader {

@@ -1,6 +1,8 @@
 """Tests `quorate snapshot extract`. full_disk_test.py tests it with a read-only disk and a full one."""
 
+import base64
 import hashlib
+import random
 import re
 import shutil
 
@@ -38,10 +40,10 @@ def file(folder):
 @pytest.fixture
 def extract(quorate, file):
     """Runs the command, checks that it has changed nothing and left nothing behind, and returns the CompletedProcess."""
-    def run_command(data, wal=None):
+    def run_command(data, wal=None, *, flags=()):
         folders = [data, wal] if wal else [data]
         before = fingerprint(*folders)
-        done = run(quorate, "snapshot", "extract", data, file, *([f"--wal-dir={wal}"] if wal else []))
+        done = run(quorate, "snapshot", "extract", data, file, *flags, *([f"--wal-dir={wal}"] if wal else []))
         assert fingerprint(*folders) == before
         assert list(file.parent.glob(f"{file.name}*")) == ([file] if done.returncode == 0 else []), done.stderr
         return done
@@ -161,6 +163,61 @@ def test_the_log_replaces_a_damaged_store_as_long_as_it_has_all_entries(quorate,
     (member.data / "member/store/live").write_text("damaged")
     done = extract(member.data, folder / "wal")
     assert done.returncode == 1 and "the store is damaged" in done.stderr and "use another member or a backup" in done.stderr
+
+
+@pytest.fixture
+def only_member(cluster, file, restore):
+    """Returns a stopped member with 3000 keys and a role. Only its log has the newest writes. As with any older member, the log
+    lacks the first ones, and the Raft snapshot shares its tables with the store."""
+    first = cluster.start_single()
+    for batch in range(30):
+        values = {f"k{batch:02}{i:02}": random.Random(f"{batch}/{i}").randbytes(500).hex() for i in range(100)}
+        values |= {"k0777": MARK} if batch == 7 else {}
+        first.call("kv/txn", success=[{"request_put": {"key": encoded(key), "value": encoded(value)}} for key, value in values.items()])
+    first.call("auth/role/add", name=MARK.upper())
+    first.etcdctl("snapshot", "save", file)
+    member = restore()
+    file.unlink()
+    member.call("maintenance/defragment")
+    revision = member.call("kv/range", key=encoded("k0776"))["kvs"][0]["mod_revision"]
+    assert member.call("kv/txn", compare=[{"key": encoded("k0776"), "target": "MOD", "mod_revision": revision}],
+                       success=[{"request_put": {"key": encoded("k0776"), "value": encoded("newer")}}])["succeeded"]
+    member.expected = content(member)
+    member.kill()
+    return member
+
+
+def values_in(found):
+    return {base64.b64decode(each["key"]).decode(): each["value"] for each in found["keys"] or []}
+
+
+def test_the_intact_keys_of_a_damaged_only_member_can_be_saved(etcd, only_member, extract, restore):
+    assert change_a_byte(only_member.data / "member/store", MARK.encode())
+    assert "add --skip-damaged" in extract(only_member.data).stderr
+    done = extract(only_member.data, flags=["--skip-damaged"])
+    missing = re.findall(r'missing: the key "(.*)"', done.stderr)
+    assert "k0777" in missing and "k0776" not in missing and len(missing) < 20 and done.stderr.count("WARNING") == 2, done.stderr
+    intact = {key: value for key, value in values_in(only_member.expected).items() if key not in missing}
+    for member in restore(), restore(etcd):
+        assert (values_in(content(member)), content(member)["roles"]) == (intact, [MARK.upper()])
+
+
+def test_users_and_roles_are_not_dropped_silently(only_member, extract, restore):
+    assert change_a_byte(only_member.data / "member/store", MARK.upper().encode())
+    assert "ALL USERS AND ROLES ARE LOST" in extract(only_member.data, flags=["--skip-damaged"]).stderr
+    assert values_in(content(restore())).keys() == values_in(only_member.expected).keys()
+
+
+def test_a_store_without_one_of_its_tables_gives_the_rest_or_an_error(only_member, folder, file, extract, restore):
+    for table in sorted((only_member.data / "member/store").rglob("*.sst")):
+        table.rename(folder / "table")
+        done = extract(only_member.data / "member/store", flags=["--skip-damaged"])
+        (folder / "table").rename(table)
+        assert "the store is damaged" in done.stderr
+        if done.returncode == 0:
+            saved = values_in(content(restore()))
+            assert len(saved) == 3000 or "missing: " in done.stderr
+            file.unlink()
 
 
 def test_a_snapshot_ends_before_a_damaged_entry(cluster, extract, restore):

@@ -106,7 +106,6 @@ rocksdb::DBOptions database_options() {
   options.create_missing_column_families = true;
   options.atomic_flush = true;  // without RocksDB's WAL, this keeps the column families consistent
   options.avoid_flush_during_shutdown = true;
-  options.paranoid_checks = true;
   options.allow_fallocate = false;  // even a tiny table would occupy up to 70 MB at first
   // One flush and one compaction run at a time. RocksDB 7.8 has several bugs with more (ADR 29).
   options.max_background_jobs = 2;
@@ -142,6 +141,7 @@ rocksdb::ColumnFamilyOptions family_options(std::string_view family, const Rocks
   options.write_buffer_size = tuning.write_buffer_bytes;
   options.max_write_buffer_number = 3;
   options.compression = rocksdb::kLZ4Compression;
+  options.disable_auto_compactions = tuning.tolerates_damage;
   options.optimize_filters_for_hits = true;  // the last level needs no filters
   // This limit makes RocksDB put scattered removals into other tables than new changes. It then
   // rewrites an old table only when enough of it is removed.
@@ -237,6 +237,7 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& folder,
                        std::make_shared<UnlockAtSwitch>()};
   options.env = opened->errors_->env();
   options.max_open_files = tuning.max_open_files;
+  options.paranoid_checks = !tuning.tolerates_damage;
   if (tuning.throttles_flushes) {
     options.rate_limiter = opened->flush_rate_->limiter();
   } else {

@@ -39,6 +39,8 @@ struct RocksOptions {
   bool waits_for_room = true;
   // If true, files are written slowly and in small pieces, so that they do not delay the Raft log.
   bool throttles_flushes = true;
+  // If true, the database opens although tables are damaged or missing. It must only be read.
+  bool tolerates_damage = false;
   // The files in which the folder of the engine is pinned, or null.
   env::Files* pinned_in = nullptr;
   // RocksDB's interface to the operating system. Only the crash tests replace it.

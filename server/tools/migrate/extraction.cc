@@ -18,6 +18,8 @@ namespace {
 
 // The temporary folder of an extraction.
 struct WorkFolder {
+  explicit WorkFolder(const std::string& file) : path(file + ".part") {}
+
   std::string path;
 
   [[nodiscard]] std::string store() const { return env::join(path, "store"); }
@@ -78,10 +80,10 @@ Result<void> check_target(env::Files& files, const MemberPaths& paths, const std
 Result<Extracted> write_store(env::Files& files, const Result<ReplayedStore>& replayed,
                               const WorkFolder& work, const server::OnProgress& progress) {
   QUORATE_RETURN_IF_ERROR(replayed);
-  if (replayed->last.index == Index{}) {
+  kv::Store& store = *replayed->store;
+  if (replayed->last.index == Index{} && store.keys().live_keys() == 0) {
     return invalid("this member has no data that can be read; use another member");
   }
-  kv::Store& store = *replayed->store;
   const auto view = store.view();
   QUORATE_RETURN_IF_ERROR(view);
   const auto out = files.open(work.snapshot(), env::OpenMode::kOverwrite);
@@ -94,41 +96,89 @@ Result<Extracted> write_store(env::Files& files, const Result<ReplayedStore>& re
                    .has_corrupt_alarm = store.settings().is_active(kv::AlarmKind::kCorrupt)};
 }
 
-// Uses the store. If it is damaged, rebuilds it from the Raft snapshot and the log.
-Result<Extracted> write_readable_data(env::Files& files, const MemberPaths& paths,
+// The files from which a snapshot is extracted.
+struct Source {
+  std::string store;
+  std::optional<StoppedMember> member;  // nullopt for a store that was set aside
+};
+
+Result<ReplayedStore> open_store(Source& source, const WorkFolder& work) {
+  if (source.member) {
+    return source.member->replay(work.store(), ReplayFrom::kStore);
+  }
+  QUORATE_RETURN_IF_ERROR(copy_store(source.store, work.store()));
+  return open_store_copy(work.store());
+}
+
+Result<Extracted> write_intact_keys(env::Files& files, Source& source, const WorkFolder& work,
+                                    const server::OnProgress& progress) {
+  QUORATE_RETURN_IF_ERROR(env::remove_all(files, work.store()));
+  auto losses = salvage_store_copy(source.store, work.store());
+  QUORATE_RETURN_IF_ERROR(losses);
+  const auto replayed = source.member && !losses->position
+                            ? source.member->replay(work.store(), ReplayFrom::kSalvagedStore)
+                            : open_store_copy(work.store());
+  QUORATE_RETURN_IF_ERROR(replayed);
+  const bool has_corrupt_alarm = replayed->store->settings().is_active(kv::AlarmKind::kCorrupt);
+  QUORATE_RETURN_IF_ERROR(kv::remove_placeholders(*replayed->store, *losses));
+  auto extracted = write_store(files, replayed, work, progress);
+  QUORATE_RETURN_IF_ERROR(extracted);
+  extracted->has_corrupt_alarm = has_corrupt_alarm;
+  extracted->losses = std::move(*losses);
+  return extracted;
+}
+
+// Uses the store. If it is damaged, rebuilds it from the Raft snapshot and the log. Only if that
+// fails too, leaves out the damaged parts of the store.
+Result<Extracted> write_readable_data(env::Files& files, Source& source, OnDamage on_damage,
                                       const WorkFolder& work, const server::OnProgress& progress) {
-  auto member = StoppedMember::open_despite_losses(files, paths);
-  QUORATE_RETURN_IF_ERROR(member);
-  auto extracted =
-      write_store(files, member->replay(work.store(), ReplayFrom::kStore), work, progress);
-  if (extracted ||
-      (extracted.error().code != ErrorCode::kCorrupt && !kv::is_disk_error(extracted.error()))) {
+  auto extracted = write_store(files, open_store(source, work), work, progress);
+  if (extracted || !kv::is_damage(extracted.error())) {
     return extracted;
   }
+  const auto is_final = [&] {
+    return extracted || extracted.error().code == ErrorCode::kExhausted;
+  };
   // The engine's errors name the temporary copy.
   const std::string damage =
-      absl::StrReplaceAll(extracted.error().message, {{work.store(), paths.quorate_store()}});
-  QUORATE_RETURN_IF_ERROR(env::remove_all(files, work.store()));
-  extracted =
-      write_store(files, member->replay(work.store(), ReplayFrom::kRaftSnapshot), work, progress);
+      absl::StrReplaceAll(extracted.error().message, {{work.store(), source.store}});
+  std::string problem = fmt::format("the store is damaged ({})", damage);
+  if (source.member) {
+    QUORATE_RETURN_IF_ERROR(env::remove_all(files, work.store()));
+    extracted = write_store(files, source.member->replay(work.store(), ReplayFrom::kRaftSnapshot),
+                            work, progress);
+    problem += fmt::format(", and the Raft snapshot and the log cannot replace it ({})",
+                           extracted ? "" : extracted.error().message);
+  }
+  if (!is_final() && on_damage == OnDamage::kFail) {
+    return corrupt(problem +
+                   "; use another member or a backup, or add --skip-damaged to save the keys that "
+                   "are intact");
+  }
+  if (!is_final()) {
+    extracted = write_intact_keys(files, source, work, progress);
+  }
+  if (!is_final()) {
+    return corrupt(fmt::format("{}; no keys can be saved ({}), so use another member or a backup",
+                               problem, extracted.error().message));
+  }
   if (extracted) {
     extracted->store_damage = damage;
-  } else if (extracted.error().code != ErrorCode::kExhausted) {
-    return corrupt(fmt::format(
-        "the store is damaged ({}), and the Raft snapshot and the log cannot replace it ({}); use "
-        "another member or a backup",
-        damage, extracted.error().message));
   }
   return extracted;
 }
 
 Result<Extracted> create_file(env::Files& files, const MemberPaths& paths, const std::string& file,
-                              const WorkFolder& work, const server::OnProgress& progress) {
+                              OnDamage on_damage, const server::OnProgress& progress) {
+  const WorkFolder work{file};
   QUORATE_RETURN_IF_ERROR(files.make_directory(work.path));
-  auto extracted =
-      is_store_folder(files, paths.data_dir)
-          ? write_store(files, open_store_copy(paths.data_dir, work.store()), work, progress)
-          : write_readable_data(files, paths, work, progress);
+  Source source{paths.data_dir, std::nullopt};
+  if (!is_store_folder(files, paths.data_dir)) {
+    auto member = StoppedMember::open_despite_losses(files, paths);
+    QUORATE_RETURN_IF_ERROR(member);
+    source = {paths.quorate_store(), std::move(*member)};
+  }
+  auto extracted = write_readable_data(files, source, on_damage, work, progress);
   QUORATE_RETURN_IF_ERROR(extracted);
   QUORATE_RETURN_IF_ERROR(files.rename(work.snapshot(), file));
   QUORATE_RETURN_IF_ERROR(files.sync_directory(env::parent_of(file)));
@@ -138,9 +188,10 @@ Result<Extracted> create_file(env::Files& files, const MemberPaths& paths, const
 }  // namespace
 
 Result<Extracted> extract_snapshot(env::Files& files, const MemberPaths& paths,
-                                   const std::string& file, const server::OnProgress& progress) {
+                                   const std::string& file, OnDamage on_damage,
+                                   const server::OnProgress& progress) {
   QUORATE_RETURN_IF_ERROR(server::check_hash_functions());
-  const WorkFolder work{file + ".part"};
+  const WorkFolder work{file};
   Result<std::unique_ptr<env::FileLock>> lock = std::unique_ptr<env::FileLock>{};
   if (!is_store_folder(files, paths.data_dir)) {
     QUORATE_RETURN_IF_ERROR(check_member(files, paths));
@@ -148,7 +199,7 @@ Result<Extracted> extract_snapshot(env::Files& files, const MemberPaths& paths,
     QUORATE_RETURN_IF_ERROR(lock);
   }
   QUORATE_RETURN_IF_ERROR(check_target(files, paths, file, work));
-  auto extracted = create_file(files, paths, file, work, progress);
+  auto extracted = create_file(files, paths, file, on_damage, progress);
   (void)env::remove_all(files, work.path);  // the next extraction reports what remains
   if (!extracted && extracted.error().code == ErrorCode::kExhausted) {
     return Error{

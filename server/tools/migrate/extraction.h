@@ -4,12 +4,14 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "base/result.h"
 #include "env/files.h"
 #include "quorate/types.h"
 #include "server/backup_format/progress.h"
+#include "server/store/store_salvage.h"
 #include "server/tools/migrate/directory.h"
 
 namespace quorate::migrate {
@@ -20,13 +22,18 @@ struct Extracted {
   LogPosition last;            // the last entry that the snapshot contains
   bool has_whole_log = false;  // false if damage to the log may hide later entries
   bool has_corrupt_alarm = false;
-  std::string store_damage = {};  // why the Raft snapshot was used instead of the store, or empty
+  std::string store_damage = {};               // empty if the store was intact
+  std::optional<kv::StoreLosses> losses = {};  // set if damaged parts were left out
 };
+
+// What happens if neither the store nor the Raft snapshot and the log have all data.
+enum class OnDamage : std::uint8_t { kFail, kSkip };
 
 // `paths.data_dir` may also be a store that a member has set aside, which is read without a log.
 // Creates `file`, which is complete and durable when it gets its name. Until then, the temporary
 // files are in the folder `file`.part. Requires: `files` are the real files.
 Result<Extracted> extract_snapshot(env::Files& files, const MemberPaths& paths,
-                                   const std::string& file, const server::OnProgress& progress);
+                                   const std::string& file, OnDamage on_damage,
+                                   const server::OnProgress& progress);
 
 }  // namespace quorate::migrate

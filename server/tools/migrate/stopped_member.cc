@@ -10,6 +10,7 @@
 #include "server/cluster/cluster_backend.h"
 #include "server/cluster/member_attributes.h"
 #include "server/config/server_config.h"
+#include "server/store/rocks/rocks_engine.h"
 #include "server/tools/backup/snapshot_restore.h"
 #include "wal/snapshot_store.h"
 
@@ -71,16 +72,25 @@ class UnchangedFiles final : public env::Files {
   env::Files& files_;
 };
 
+Error damaged_log(const MemberPaths& paths) {
+  return corrupt(
+      fmt::format("the log in {} has lost entries; run the cluster until the other members have "
+                  "repaired it, or remove this member",
+                  paths.quorate_node()));
+}
+
+}  // namespace
+
 // RocksDB never changes a table, so a link is a sufficient copy of it. Unlike a hard link, a
 // symbolic one works across file systems, and does not change the inode of the table.
-Result<void> copy_store(const std::string& from, const std::string& to) {
+Result<void> copy_store(const std::string& store, const std::string& scratch) {
   namespace fs = std::filesystem;
   constexpr std::uint64_t kMaxFileBytes = std::uint64_t{1} << 30U;
   env::PosixFiles files;
   try {
-    fs::create_directories(to);
-    for (const fs::directory_entry& entry : fs::recursive_directory_iterator{from}) {
-      const fs::path copy = to / entry.path().lexically_relative(from);
+    fs::create_directories(scratch);
+    for (const fs::directory_entry& entry : fs::recursive_directory_iterator{store}) {
+      const fs::path copy = scratch / entry.path().lexically_relative(store);
       if (entry.is_directory()) {
         fs::create_directory(copy);
       } else if (copy.extension() == ".sst") {
@@ -99,17 +109,20 @@ Result<void> copy_store(const std::string& from, const std::string& to) {
   return {};
 }
 
-Error damaged_log(const MemberPaths& paths) {
-  return corrupt(
-      fmt::format("the log in {} has lost entries; run the cluster until the other members have "
-                  "repaired it, or remove this member",
-                  paths.quorate_node()));
+Result<kv::StoreLosses> salvage_store_copy(const std::string& store, const std::string& scratch) {
+  const std::string copy = scratch + "-damaged";
+  QUORATE_RETURN_IF_ERROR(copy_store(store, copy));
+  kv::RocksOptions options;
+  options.waits_for_room = false;
+  options.tolerates_damage = true;
+  kv::RocksEngine damaged{copy, options};
+  const auto salvaged = server::engine_for_restore(scratch);
+  QUORATE_RETURN_IF_ERROR(damaged.open());
+  QUORATE_RETURN_IF_ERROR(salvaged->open());
+  return kv::salvage_store(damaged, *salvaged);
 }
 
-}  // namespace
-
-Result<ReplayedStore> open_store_copy(const std::string& store, const std::string& scratch) {
-  QUORATE_RETURN_IF_ERROR(copy_store(store, scratch));
+Result<ReplayedStore> open_store_copy(const std::string& scratch) {
   auto copy = std::make_unique<kv::Store>(server::engine_for_restore(scratch));
   const auto position = copy->open();
   QUORATE_RETURN_IF_ERROR(position);

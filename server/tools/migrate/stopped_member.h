@@ -10,6 +10,7 @@
 #include "base/result.h"
 #include "env/files.h"
 #include "server/store/store.h"
+#include "server/store/store_salvage.h"
 #include "server/tools/migrate/directory.h"
 #include "server/tools/migrate/member_state.h"
 #include "wal/wal.h"
@@ -18,7 +19,11 @@ namespace quorate::migrate {
 
 // The data to which the log is applied. A log that still has its first entry needs no Raft
 // snapshot.
-enum class ReplayFrom : std::uint8_t { kStore, kRaftSnapshot };
+enum class ReplayFrom : std::uint8_t {
+  kStore,
+  kRaftSnapshot,
+  kSalvagedStore,  // salvage_store_copy() has already filled the folder
+};
 
 struct ReplayedStore {
   std::unique_ptr<kv::Store> store;
@@ -26,8 +31,12 @@ struct ReplayedStore {
   bool has_whole_log = false;  // false if damage to the log may hide later entries
 };
 
-// Copies a store into the new folder `scratch`, mostly with symbolic links, and opens the copy.
-Result<ReplayedStore> open_store_copy(const std::string& store, const std::string& scratch);
+// Copies a store into the new folder `scratch`, mostly with symbolic links.
+Result<void> copy_store(const std::string& store, const std::string& scratch);
+// Copies the intact keys of a store into the new folder `scratch`.
+Result<kv::StoreLosses> salvage_store_copy(const std::string& store, const std::string& scratch);
+// Opens a copy that one of these two functions has made, without a log.
+Result<ReplayedStore> open_store_copy(const std::string& scratch);
 
 class StoppedMember {
  public:
