@@ -108,6 +108,7 @@ nav:
       - Metrics: reference/metrics.md
       - quorate ctl: reference/ctl.md
       - C++ API: api/index.html
+      - reference/starts.md
       - reference/stability.md
       - reference/glossary.md
       - Formats:

@@ -51,6 +51,7 @@ class MemoryBackend final : public Backend {
   void fail_with(Fault fault) { fault_ = fault; }
   // Simulates a restart without a leader. The store may lack commands from before the restart.
   void start_without_leader() { has_caught_up_ = false; }
+  void set_condition(const StoreCondition& condition) { condition_ = condition; }
   // Simulates too many waiting reads.
   void be_busy() { no_look_ = fault::kTooManyRequests; }
   // Simulates a store that cannot be read.
@@ -184,6 +185,7 @@ class MemoryBackend final : public Backend {
   [[nodiscard]] std::map<NodeId, Duration> reached_for() const override { return reached_for_; }
   [[nodiscard]] bool is_learner() const override { return is_learner_; }
   [[nodiscard]] ServerStats& stats() override { return stats_; }
+  [[nodiscard]] StoreCondition store_condition() const override { return condition_; }
 
   // ---- Settings for tests
 
@@ -228,6 +230,7 @@ class MemoryBackend final : public Backend {
   int parks_in_ = 0;
   std::pair<std::string, CommandCallback> parked_;
   std::vector<std::pair<kv::StoreCommand, CommandCallback>> held_;
+  StoreCondition condition_;
   ServerStats stats_;
   // Calls the handlers directly.
   class TestPeers final : public PeerRequests {

@@ -22,6 +22,7 @@
 #include "server/store/command.h"
 #include "server/store/response.h"
 #include "server/store/store.h"
+#include "server/store/store_condition.h"
 
 namespace quorate::server {
 
@@ -84,6 +85,11 @@ class Backend {
   // Returns for how long a backup must pause after it has read `bytes`, so that it does not delay
   // the writes of clients.
   [[nodiscard]] virtual Duration pause_after_transfer(std::uint64_t /*bytes*/) { return {}; }
+  [[nodiscard]] virtual StoreCondition store_condition() const = 0;
+  // Returns whether the store needs a replacement, and the clients have other members to use.
+  [[nodiscard]] bool is_damaged_and_not_alone() {
+    return store_condition().needs_replacement() && stats().member_count() > 1;
+  }
   // Logs why the store has failed, and returns the error for the client.
   virtual rpc::Status report_store_failure(const Error& why) = 0;
 

@@ -47,6 +47,8 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
     std::function<void(NodeId leader, Term term)> on_leader_change;
     // Called on the event loop when this member was removed from the cluster.
     std::function<void()> on_removed;
+    // Called by store_condition(), on any thread.
+    std::function<StoreCondition()> store_condition = [] { return StoreCondition{}; };
     // Called by audit(), on any thread. May be empty.
     std::function<void(const std::string& method, const std::string& request)> audit;
     // Whether snapshot() takes a snapshot. Otherwise, snapshots are taken only for members that
@@ -85,6 +87,9 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   void read_store(Freshness freshness, StoreReader reader) override;
   void read_and_continue(Freshness freshness, ContinuingStoreReader read) override;
   void confirm_lease(std::int64_t id, std::function<void(bool)> confirmed) override;
+  [[nodiscard]] StoreCondition store_condition() const override {
+    return settings_.store_condition();
+  }
   rpc::Status report_store_failure(const Error& why) override;
   [[nodiscard]] NodeId self() const override { return settings_.self; }
   [[nodiscard]] ClusterId cluster() const override { return settings_.cluster; }

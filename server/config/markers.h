@@ -28,6 +28,8 @@ inline constexpr const char* kRestoredAlone = "restored-alone";
 inline constexpr const char* kIgnoreForce = "ignore-force";
 // The store has a fault, and is still in its place (member/store_repair.h).
 inline constexpr const char* kStoreFault = "store-fault";
+// The store is disputed. It records this itself, but a damaged store may not open.
+inline constexpr const char* kStoreDisputed = "store-disputed";
 // The member has set its store aside, and the new one has not caught up yet.
 inline constexpr const char* kStoreRepair = "store-repair";
 

@@ -579,6 +579,9 @@ Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& e
   if (!planned && config.is_first_start) {
     return planned.error();
   }
+  config.advertises_urls =
+      !config.advertised.empty() &&
+      (config.is_first_start || options.given.contains("initial-advertise-peer-urls"));
   auto peers = addresses_of("--listen-peer-urls", options.listen_peer_urls);
   QUORATE_RETURN_IF_ERROR(peers);
   config.listen_peers = std::move(*peers);
@@ -625,13 +628,9 @@ RuntimeOptions runtime_options_of(const ServeOptions& options, const ServerConfi
   runtime.create = config.is_first_start;
   runtime.listen = config.listen_peers.front();
   runtime.also_listen = {config.listen_peers.begin() + 1, config.listen_peers.end()};
-  // After the first start, the group's configuration contains this member's address. The flag is
-  // then needed only to change the address.
-  const bool is_given =
-      config.is_first_start || options.given.contains("initial-advertise-peer-urls");
-  if (is_given && !config.advertised.empty()) {
-    runtime.advertised = config.advertised.front();
-  }
+  // The member never reports the address in its log unasked, because a copy would do the same.
+  runtime.advertised = config.advertises_urls ? config.advertised.front() : runtime.listen;
+  runtime.group_with_addresses = kStoreGroup;
   runtime.core.set_timeouts(options.heartbeat_interval, options.election_timeout);
   runtime.campaigns_early = true;
   runtime.deadline = std::chrono::seconds{5} + 2 * Duration{options.election_timeout};

@@ -39,7 +39,9 @@ struct ServerConfig {
   // The addresses of each other member in --initial-cluster, by its name. A member that joins
   // requests its identity from them (member/start_rules.h).
   std::map<std::string, std::vector<env::Address>> others;
-  std::vector<env::Address> advertised;    // under which other members reach this one
+  std::vector<env::Address> advertised;  // under which other members reach this one
+  bool advertises_urls =
+      false;  // false: a restart without the flag, so `advertised` is its default
   std::vector<env::Address> listen_peers;  // at least one
   std::vector<ListenUrl> listen_clients;
   std::vector<ListenUrl> listen_metrics;

@@ -34,11 +34,11 @@ void hash(Backend& backend, env::Worker& worker, std::int64_t revision,
       callback({});
       return;
     }
-    const bool is_copy = !store->copied_at().empty();
+    const StoreCondition condition = backend.store_condition();
     const kv::StoreRefusal refusal = store->check_hashable(revision);
     if (refusal != kv::StoreRefusal::kNone) {
       const bool is_behind = refusal == kv::StoreRefusal::kFutureRevision;
-      callback({.revision = is_behind ? store->keys().revision() : 0, .is_copy = is_copy});
+      callback({.revision = is_behind ? store->keys().revision() : 0, .condition = condition});
       return;
     }
     auto snapshot = store->view();
@@ -46,12 +46,12 @@ void hash(Backend& backend, env::Worker& worker, std::int64_t revision,
       callback({});
       return;
     }
-    worker.run([&backend, &worker, revision, callback, is_copy, view = std::move(*snapshot)] {
+    worker.run([&backend, &worker, revision, callback, condition, view = std::move(*snapshot)] {
       const std::int64_t at = revision > 0 ? revision : view.revision;
       const Instant begun = worker.now();
       const auto hash = kv::hash_at(view, at, worker.ending());
       backend.stats().worked(MachineWork::kHash, worker.now() - begun);
-      callback(hash ? KeyHash{at, view.compacted, hash.value(), is_copy} : KeyHash{});
+      callback(hash ? KeyHash{at, view.compacted, hash.value(), condition} : KeyHash{});
     });
   });
 }
@@ -79,7 +79,7 @@ void request_hashes(Backend& backend, const KeyHash& ours, const std::vector<Nod
   const NodeId self = backend.self();
   const auto shared = std::make_shared<SharedComparison>(
       KeyComparison{.revision = ours.revision,
-                    .hashes = {{self, {ours.hash, ours.is_copy}}},
+                    .hashes = {{self, {ours.hash, ours.condition}}},
                     .pending = others.size()});
   for (const NodeId other : others) {
     backend.peers().ask(
@@ -91,10 +91,10 @@ void request_hashes(Backend& backend, const KeyHash& ours, const std::vector<Nod
             comparison.has_difference = true;
             // A member with a lower revision has no hash, so the revision stands for it.
             const auto lag = static_cast<std::uint64_t>(ours.revision - theirs.revision);
-            comparison.hashes[other] = {theirs.hash + lag, theirs.is_copy};
+            comparison.hashes[other] = {theirs.hash + lag, theirs.condition};
           } else if (outcome.done() && theirs.revision == ours.revision &&
                      theirs.compacted == ours.compacted) {
-            comparison.hashes[other] = {theirs.hash, theirs.is_copy};
+            comparison.hashes[other] = {theirs.hash, theirs.condition};
           }
           comparison.verdict = judge(self, comparison.hashes, configuration);
           comparison.is_verdict_open = comparison.pending > 0 &&

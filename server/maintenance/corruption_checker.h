@@ -41,13 +41,13 @@ struct KeyHash {
   std::int64_t revision = 0;
   std::int64_t compacted = 0;
   std::uint64_t hash = 0;
-  bool is_copy = false;  // see Store::copied_at()
+  StoreCondition condition = {};
 };
 inline void layout(auto& io, Is<KeyHash> auto& v) {
   io("revision", v.revision);
   io("compacted", v.compacted);
   io("hash", v.hash);
-  io("is_copy", v.is_copy);
+  io("condition", v.condition);
 }
 // Requests the hash of another member's keys (peer_requests.h). Computing it can take minutes.
 struct KeyHashRequest {

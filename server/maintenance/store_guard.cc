@@ -18,7 +18,7 @@ struct ScannedMember {
 void layout(auto& io, Is<ScannedMember> auto& v) {
   io("member", v.member);
   io("hash", v.reported.hash);
-  io("is_copy", v.reported.is_copy);
+  io("condition", v.reported.condition);
 }
 // Tells another member the hashes that the leader has collected (corruption_checker.h).
 struct ScanResult {
@@ -54,9 +54,9 @@ Tally count_votes(std::uint64_t own, const MemberHashes& hashes,
       ++tally.silent;
       continue;
     }
-    const auto [hash, is_copy] = found->second;
+    const auto [hash, condition] = found->second;
     tally.has_difference = tally.has_difference || hash != own;
-    tally.votes[hash] += is_copy ? 0 : 1;
+    tally.votes[hash] += condition.may_outvote() ? 1 : 0;
   }
   return tally;
 }
@@ -142,10 +142,7 @@ void StoreGuard::read_report(Freshness freshness, OnReport done) {
       return;
     }
     StoreReport report{.digests = store->digests().all(),
-                       .is_copy = !store->copied_at().empty(),
-                       .is_disputed = !store->disputed_at().empty(),
-                       .is_damaged = backend.stats().store_is_damaged(),
-                       .is_intact = backend.stats().store_is_intact(),
+                       .condition = backend.store_condition(),
                        .has_caught_up = backend.has_caught_up()};
     // After a start or a snapshot, an idle member knows only its current digest.
     if (const auto at = decode_applied_state(store->position())) {
@@ -190,7 +187,7 @@ void StoreGuard::on_report(NodeId member, const std::optional<StoreReport>& repo
   if (--awaited_reports_ > 0) {
     return;
   }
-  if (backend_.stats().store_is_damaged()) {
+  if (backend_.store_condition().is_damaged()) {
     handle_damage();
   }
   compare_digests();
@@ -205,7 +202,7 @@ void StoreGuard::compare_digests() {
   std::map<Index, MemberHashes> positions;
   for (const auto& [member, report] : reports_) {
     for (const kv::DigestAt& each : report.digests) {
-      positions[each.index][member] = {each.digest, report.is_copy};
+      positions[each.index][member] = {each.digest, report.condition};
     }
   }
   const NodeId self = backend_.self();
@@ -220,10 +217,10 @@ void StoreGuard::compare_digests() {
     request_reports(Freshness::kLinearizable);
     return;
   }
-  const StoreReport& own = reports_.at(self);
-  if (verdict == Verdict::kEqual && (own.is_copy || own.is_disputed)) {
+  const StoreCondition own = reports_.at(self).condition;
+  if (verdict == Verdict::kEqual && (own.is_copy || own.is_disputed())) {
     confirm_store(positions);
-  } else if (verdict != Verdict::kEqual && verdict != Verdict::kOutvoted && !own.is_disputed) {
+  } else if (verdict != Verdict::kEqual && verdict != Verdict::kOutvoted && !own.is_disputed()) {
     dispute_store();
   }
   act(worst->second, fmt::format("log index {}", worst->first.value()));
@@ -231,9 +228,10 @@ void StoreGuard::compare_digests() {
 
 // This function and the next one ignore errors, because the store then fails the next command, too.
 void StoreGuard::dispute_store() {
-  backend_.read_store(Freshness::kImmediate, [](const rpc::Status& status, kv::Store* store) {
+  backend_.read_store(Freshness::kImmediate, [this](const rpc::Status& status, kv::Store* store) {
     if (status.ok()) {
       static_cast<void>(store->dispute());
+      callbacks_.on_store_change(*store);
     }
   });
 }
@@ -251,9 +249,10 @@ void StoreGuard::confirm_store(const std::map<Index, MemberHashes>& positions) {
     return at && at->last.index <= agreed;
   };
   backend_.read_store(
-      Freshness::kImmediate, [is_covered](const rpc::Status& status, kv::Store* store) {
+      Freshness::kImmediate, [this, is_covered](const rpc::Status& status, kv::Store* store) {
         if (status.ok() && is_covered(store->copied_at()) && is_covered(store->disputed_at())) {
           static_cast<void>(store->confirm());
+          callbacks_.on_store_change(*store);
         }
       });
 }
@@ -263,7 +262,6 @@ void StoreGuard::act(const MemberHashes& hashes, const std::string& state) {
   loop_.assert_on_loop();
   const NodeId self = backend_.self();
   const Verdict verdict = judge(self, hashes, configuration_);
-  backend_.stats().set_store_differs(verdict != Verdict::kEqual);
   if (verdict == Verdict::kOutvoted) {
     callbacks_.on_outvoted(describe_outvoted(state));
     return;
@@ -306,8 +304,8 @@ void StoreGuard::handle_damage() {
   for (const auto& [member, report] : reports_) {
     if (member != self && report.has_caught_up) {
       ++running;
-      is_first = is_first && !(report.is_damaged && member < self);
-      if (report.is_intact) {
+      is_first = is_first && !(report.condition.is_damaged() && member < self);
+      if (report.condition.may_be_source()) {
         intact.push_back(member);
       }
     }

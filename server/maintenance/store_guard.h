@@ -1,5 +1,5 @@
-// StoreGuard: finds out whether this member's store differs from the others, or is damaged, and
-// decides what the member does then.
+// StoreGuard: finds out whether this member's store differs from the others, and when the member
+// can leave the cluster to replace a damaged one.
 //
 // Each second, a member requests the recent digests of the other voters, and compares them with its
 // own at the same log positions. This reads nothing from the disk, and writes nothing to the log.
@@ -7,7 +7,7 @@
 //     finding                                       action
 //     a majority agrees on another digest           this member is outvoted, and replaces its store
 //     the voters differ so that no majority agrees  the leader raises the alarm CORRUPT
-//     voters differ, and silent ones would decide   an alert; no snapshot may overwrite the store
+//     voters differ, and silent ones would decide   the store is disputed (store_condition.h)
 //     damage, and another store is intact           this member replaces its store when the others
 //                                                   are a majority without it
 //     damage, and no other store is intact          this member serves what it can read
@@ -41,7 +41,7 @@ namespace quorate::server {
 
 struct MemberHash {
   std::uint64_t hash = 0;
-  bool is_copy = false;  // see Store::copied_at()
+  StoreCondition condition = {};
 };
 // The hashes that members have reported for the same state.
 using MemberHashes = std::map<NodeId, MemberHash>;
@@ -63,18 +63,12 @@ std::string describe_outvoted(const std::string& state);
 
 struct StoreReport {
   std::vector<kv::DigestAt> digests;
-  bool is_copy = false;
-  bool is_disputed = false;
-  bool is_damaged = false;
-  bool is_intact = false;  // also false during a read error, which is no damage yet
+  StoreCondition condition;
   bool has_caught_up = false;
 };
 inline void layout(auto& io, Is<StoreReport> auto& v) {
   io("digests", v.digests);
-  io("is_copy", v.is_copy);
-  io("is_disputed", v.is_disputed);
-  io("is_damaged", v.is_damaged);
-  io("is_intact", v.is_intact);
+  io("condition", v.condition);
   io("has_caught_up", v.has_caught_up);
 }
 // Requests the report of another member (peer_requests.h).
@@ -88,8 +82,10 @@ inline void layout(auto& /*io*/, Is<StoreReportRequest> auto& /*v*/) {}
 
 class StoreGuard {
  public:
-  // The event loop calls these functions.
   struct Callbacks {
+    // Reports, on the applier, that the store was disputed or confirmed.
+    std::function<void(const kv::Store&)> on_store_change = [](const kv::Store&) {};
+    // The event loop calls the following functions.
     // Reports that this member must not use its store again. `why` is a sentence.
     std::function<void(const std::string& why)> on_outvoted = [](const std::string&) {};
     // Reports, once a second, that this member can leave the cluster to replace its damaged store.

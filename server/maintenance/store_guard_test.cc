@@ -18,7 +18,7 @@ auto first_member(auto rule, std::string_view voters, std::string_view learners 
     (i < learners.size() ? configuration.learners : configuration.voters).emplace_back(i + 1);
     if (all[i] != '-') {
       hashes[NodeId{i + 1}] = {static_cast<std::uint64_t>(std::tolower(all[i])),
-                               std::isupper(all[i]) != 0};
+                               {.is_copy = std::isupper(all[i]) != 0}};
     }
   }
   return rule(NodeId{1}, hashes, configuration);

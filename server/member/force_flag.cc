@@ -53,11 +53,16 @@ Result<void> prepare_force(env::Files& files, Logger& log, const ServeOptions& o
   return {};
 }
 
-Result<void> remove_other_members(env::Files& files, Logger& log, const ServerConfig& config) {
+Result<void> remove_other_members(env::Files& files, Logger& log, const ServerConfig& config,
+                                  const std::vector<env::Address>& new_addresses) {
   QUORATE_ASSERT(!config.is_first_start);
-  const auto forced = force_new_cluster(files, config.node_directory);
+  const auto forced = force_new_cluster(files, config.node_directory, new_addresses);
   if (!forced) {
     return Error{forced.error().code, "--force-new-cluster: " + forced.error().message};
+  }
+  if (!new_addresses.empty()) {
+    log.warn("--force-new-cluster: this member takes its peer URLs from its flags",
+             {{"address", env::describe(new_addresses.front())}});
   }
   const std::size_t others = forced->front().before.members().size() - 1;
   if (others == 0) {

@@ -14,7 +14,8 @@ namespace quorate::server {
 Result<void> prepare_force(env::Files& files, Logger& log, const ServeOptions& options,
                            const ServerConfig& config, LocalState& local);
 
-// Makes this member the only one of its cluster.
-Result<void> remove_other_members(env::Files& files, Logger& log, const ServerConfig& config);
+// Makes this member the only one of its cluster. It gets `new_addresses`, unless these are empty.
+Result<void> remove_other_members(env::Files& files, Logger& log, const ServerConfig& config,
+                                  const std::vector<env::Address>& new_addresses);
 
 }  // namespace quorate::server

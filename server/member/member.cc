@@ -143,7 +143,8 @@ Result<void> Member::on_decision(const Decision& decision) {
       QUORATE_RETURN_IF_ERROR(repair_.set_store_aside());
       return open();
     case Decision::Action::kForce:
-      QUORATE_RETURN_IF_ERROR(remove_other_members(env_.files(), log_, config_));
+      QUORATE_RETURN_IF_ERROR(
+          remove_other_members(env_.files(), log_, config_, decision.new_addresses));
       return open();
     case Decision::Action::kLeave:
       return on_removed();
@@ -202,7 +203,7 @@ Result<void> Member::open() {
   const auto repairs = read_repair_history(env_.files(), config_);
   QUORATE_RETURN_IF_ERROR(repairs);
   backend_->stats().set_repairs(*repairs);
-  report_store();
+  backend_->stats().set_outvoted_stores(repair_.outvoted_stores());
   make_services(*trace);
   if (const auto opened = open_runtime(runtime); !opened) {
     return on_open_failed(opened.error());
@@ -226,6 +227,7 @@ void Member::make_backend(Duration request_deadline, const MemberHost::TraceWrit
     events_.leader_change(leader, term);
   };
   settings.on_removed = while_running(&Member::on_removed);
+  settings.store_condition = [this] { return repair_.condition(); };
   settings.trace = trace;
   runtime_log_ = std::make_unique<RuntimeLog>(log_, config_.self, config_.is_first_start);
   settings.observers = {runtime_log_.get()};
@@ -290,7 +292,11 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
   parts.on_store_change = [this](const kv::Store& store) {
     is_store_opening_.store(false, std::memory_order_relaxed);
     store_log_.update(store);
+    if (repair_.on_store_change(store)) {
+      actor_.run([this] { record_dispute(); });
+    }
   };
+  parts.guard.on_store_change = parts.on_store_change;
   services_ = std::make_unique<Services>(env_, loop_, *backend_, settings, parts);
   services_->add_to(router_);
   events_.observe_calls(router_);
@@ -304,7 +310,7 @@ Result<void> Member::open_runtime(RuntimeOptions options) {
   admissions_ =
       std::make_unique<Admissions>(env_, actor_, log_, options_, *backend_, tls_.peer_layer());
   options.answer_discovery_data = std::bind_front(&Admissions::on_application, admissions_.get());
-  options.is_state_intact = [this] { return backend_->stats().store_is_intact(); };
+  options.is_state_intact = [this] { return repair_.condition().may_be_source(); };
   options.listening = while_running(&Member::on_listening);
   options.on_refusal = while_running(&Member::on_refusal);
   // The store can call this function while the member's actor still waits in Runtime::open().
@@ -465,7 +471,6 @@ Result<void> Member::on_published(const rpc::Status& status) {
   if (status.ok()) {
     enter(State::kServing);
     repair_.on_caught_up();
-    report_store();
     events_.ready(options_, config_);
     host_.on_ready();
   } else if (!backend_->stats().is_fenced()) {  // otherwise the log already contains the cause
@@ -496,7 +501,7 @@ Result<void> Member::run_checks(const Result<Status>& status) {
     runtime_log_->end_grace_period();
   }
   repair_.retry_read();
-  report_store();
+  backend_->stats().set_outvoted_stores(repair_.outvoted_stores());
   publish();
   measure_resources();
   QUORATE_RETURN_IF_ERROR(check_store_resumes());
@@ -600,16 +605,16 @@ Result<void> Member::on_removed() {
 
 // ---- Repairing the store
 
-void Member::report_store() {
-  ServerStats& stats = backend_->stats();
-  stats.set_store_health(repair_.health());
-  stats.set_store_under_repair(repair_.is_under_repair());
-  stats.set_outvoted_stores(repair_.outvoted_stores());
+// After a failure, StoreRepair::record_fault() tries again before the marker is needed.
+void Member::record_dispute() {
+  if (const auto recorded = repair_.record_dispute(); !recorded) {
+    log_.warn("a dispute about the store cannot be recorded",
+              {{"error", recorded.error().message}});
+  }
 }
 
 Result<void> Member::on_store_fault(const Error& error) {
   repair_.on_error(error);
-  report_store();
   return {};
 }
 
@@ -620,7 +625,7 @@ Result<void> Member::on_store_failed(const Error& error) {
     return restart_for_repair();
   }
   static_cast<void>(repair_.record_fault());  // otherwise, the next start finds the fault again
-  if (repair_.health() != StoreHealth::kDamaged) {
+  if (!repair_.condition().is_damaged()) {
     return error;
   }
   return Error{
@@ -632,7 +637,7 @@ Result<void> Member::on_store_failed(const Error& error) {
 
 // A member that cannot replace its store keeps serving what it can read.
 Result<void> Member::on_turn_to_repair() {
-  if (repair_.health() != StoreHealth::kDamaged) {  // the disk has just recovered
+  if (!repair_.condition().is_damaged()) {  // the disk has just recovered
     return {};
   }
   const Result<void> possible = repair_.check_can_set_aside();

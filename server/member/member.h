@@ -116,7 +116,7 @@ class Member {
   void transfer_leadership();
 
   // ---- Repairing the store
-  void report_store();
+  void record_dispute();
   Result<void> on_store_fault(const Error& error);
   Result<void> on_store_failed(const Error& error);
   Result<void> on_turn_to_repair();
@@ -140,8 +140,10 @@ class Member {
   // The store was created, but has not been loaded. The runtime's threads set this field.
   std::atomic<bool> is_store_opening_ = false;
 
-  // ---- Only used by the member's actor
   ServerConfig config_;  // does not change after kDiscovering
+  StoreRepair repair_{env_, log_, config_};
+
+  // ---- Only used by the member's actor
   State state_ = State::kDiscovering;
   Result<void> result_;              // the error that has stopped the member
   bool has_storage_failed_ = false;  // the log or the store has failed permanently
@@ -156,7 +158,6 @@ class Member {
   Instant store_blocked_since_ = kNever;
   Index stable_;                        // the last durable entry at the previous check
   Instant log_blocked_since_ = kNever;  // since this time, entries have waited after `stable_`
-  StoreRepair repair_{env_, log_, config_};
   bool has_logged_kept_store_ = false;
   std::stop_source ending_;
 

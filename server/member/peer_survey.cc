@@ -168,12 +168,17 @@ void PeerSurvey::finish_round(const std::vector<DiscoveryAnswer>& answers) {
 }
 
 // The next application also goes to the reported members, because the leader may be one of them.
+// A sender at another address than its own may be a copy, whose members belong to the original.
 void PeerSurvey::learn_members(const std::vector<DiscoveryAnswer>& answers) {
   for (const DiscoveryAnswer& answer : answers) {
     const Members members = answer.report ? Members::of(answer.report->configuration) : Members{};
     const Location* const own_place = find_member_at(members, config_.advertised);
     has_predecessor_ =
         has_predecessor_ || (own_place != nullptr && own_place->id != local_.applicant);
+    const Location* const sender = answer.report ? members.find(answer.report->sender) : nullptr;
+    if (sender != nullptr && !sender->is_at(answer.address)) {
+      continue;
+    }
     for (const Location& member : members.all()) {
       if (&member != own_place) {
         next_addresses_.push_back(member.address);

@@ -46,10 +46,6 @@ void add_new(Addresses& addresses, const Addresses& more) {
   }
 }
 
-bool has_address(const Location& member, const env::Address& address) {
-  return member.address == address || contains(member.others, address);
-}
-
 // Returns the first address of each member except `self`.
 Addresses addresses_except(NodeId self, const Members& members) {
   Addresses addresses;
@@ -85,8 +81,17 @@ Addresses named_others(const ServerConfig& config) {
 }
 
 // Returns the addresses at which other clusters show that this member's directory is a leftover.
-// There are none if the member is alone on purpose, because its flags may still name stale hosts.
+// The flags may be stale, so they count only if the log names no other member, and if this member
+// is not alone on purpose. Learners do not count, because `member add` may have had a wrong URL.
 Addresses addresses_to_compare(const ServerConfig& config, const LocalState& local) {
+  Members members = Members::of(local.configuration);
+  members.remove(config.self);
+  if (!members.all().empty()) {
+    for (const NodeId learner : local.configuration.learners) {
+      members.remove(learner);
+    }
+    return addresses_except(config.self, members);
+  }
   if (local.markers.contains(marker::kRestoredAlone) ||
       local.markers.contains(marker::overruled(config.self))) {
     return {};
@@ -94,9 +99,26 @@ Addresses addresses_to_compare(const ServerConfig& config, const LocalState& loc
   return named_others(config);
 }
 
+// Returns whether this server seems to run elsewhere than the member in its log. It is then a copy,
+// or has moved, or has a stale flag.
+bool has_other_peer_urls(const ServerConfig& config, const LocalState& local) {
+  const Members members = Members::of(local.configuration);
+  const Location* const own = members.find(config.self);
+  const auto is_logged = [own](const env::Address& at) { return own->is_at(at); };
+  return own != nullptr && std::ranges::none_of(config.listen_peers, is_logged) &&
+         std::ranges::none_of(config.advertised, is_logged);
+}
+
 // ---- What a report proves
 
 bool is_from_applicant(const DiscoveryReport& report) { return report.cluster == ClusterId{}; }
+
+// Returns whether the sender has only the id of a known member, because its cluster was founded
+// again.
+bool has_other_incarnation(const LocalState& local, const DiscoveryReport& report) {
+  return contains(local.known_peers.nodes(), report.sender) &&
+         !local.known_peers.knows(report.sender, report.incarnation);
+}
 
 bool is_from_trusted_member(const ServerConfig& config, const LocalState& local,
                             const DiscoveryAnswer& answer) {
@@ -367,7 +389,8 @@ std::string find_refusal(const ServerConfig& config, const LocalState& local,
   std::set<NodeId> running{config.self};
   std::vector<std::string> addresses;
   for (const DiscoveryAnswer& answer : answers) {
-    if (!answer.report || answer.report->cluster != config.cluster) {
+    if (!answer.report || answer.report->cluster != config.cluster ||
+        has_other_incarnation(local, *answer.report)) {
       continue;
     }
     if (excludes(*answer.report, config.self)) {
@@ -375,7 +398,7 @@ std::string find_refusal(const ServerConfig& config, const LocalState& local,
                          env::describe(answer.address));
     }
     for (const Location& member : members.all()) {
-      if (own.is_voter(member.id) && has_address(member, answer.address) &&
+      if (own.is_voter(member.id) && member.is_at(answer.address) &&
           running.insert(member.id).second) {
         addresses.push_back(env::describe(answer.address));
       }
@@ -387,16 +410,30 @@ std::string find_refusal(const ServerConfig& config, const LocalState& local,
   };
   if (!addresses.empty() && is_majority_of(own.voters) &&
       (!own.joint() || is_majority_of(own.old_voters))) {
-    return fmt::format("the majority is not lost, because members answer at {}",
-                       fmt::join(addresses, ", "));
+    return fmt::format(
+        "the majority is not lost, because members answer at {}. If you want to give them up, stop "
+        "them first{}",
+        fmt::join(addresses, ", "),
+        has_other_peer_urls(config, local)
+            ? ". To make an independent cluster from a copy of a member, run `quorate snapshot "
+              "extract` on the copy, and restore that snapshot"
+            : "");
   }
   return local.force_obstacle;
 }
 
+// A copy needs no lost majority. The other members never connect to it, so they do not learn that
+// it has excluded them. It takes its own peer URLs, or its later members would call the original.
+
 Decision decide_force(const ServerConfig& config, const LocalState& local, const Answers& answers) {
-  const std::string refusal = find_refusal(config, local, answers);
+  const bool is_copy = std::ranges::any_of(answers, [&](const DiscoveryAnswer& answer) {
+    return answer.report && answer.report->cluster == config.cluster &&
+           answer.report->sender == config.self;
+  });
+  const std::string refusal = is_copy ? local.force_obstacle : find_refusal(config, local, answers);
   if (refusal.empty()) {
-    return {Action::kForce};
+    const bool moves = config.advertises_urls && has_other_peer_urls(config, local);
+    return {.action = Action::kForce, .new_addresses = moves ? config.advertised : Addresses{}};
   }
   return stop(fmt::format(
       "--force-new-cluster: {}. Remove the flag. Later starts ignore it, until this member has "
@@ -406,8 +443,8 @@ Decision decide_force(const ServerConfig& config, const LocalState& local, const
 
 // ---- Another cluster
 
-// Returns an error if no answer is from the member's own cluster, and other clusters hold half of
-// the addresses in --initial-cluster. Fewer foreign hosts must not stop a majority. A member that
+// Returns an error if no answer is from the member's own cluster, and other clusters hold most of
+// addresses_to_compare(). Fewer foreign hosts must not stop a majority. A member that
 // already runs needs all answers, because a silent member may belong to its own cluster.
 Result<void> check_is_no_leftover(const ServeOptions& flags, const ServerConfig& config,
                                   const LocalState& local, const Answers& answers) {
@@ -430,11 +467,20 @@ Result<void> check_is_no_leftover(const ServeOptions& flags, const ServerConfig&
     return {};
   }
   return invalid(fmt::format(
-      "--data-dir: {} holds a member of cluster {:x}, and {} of --initial-cluster is of cluster "
-      "{:x}. This directory may have the only copy of its cluster's data, so keep it. Give another "
-      "--data-dir, or name the members of the directory's own cluster",
+      "--data-dir: {} holds a member of cluster {:x}, and its peer {} is of cluster {:x}. This "
+      "directory may have the only copy of its cluster's data, so keep it. Give another "
+      "--data-dir, or {}",
       flags.data_dir, config.cluster.value(), env::describe(foreign.back()->address),
-      foreign.back()->report->cluster.value()));
+      foreign.back()->report->cluster.value(),
+      local.configuration.members().size() > 1 ? "start its peers with their own directories"
+                                               : "remove that peer from --initial-cluster"));
+}
+
+// Returns whether this is the moment to check that the directory is no leftover. At a restart, this
+// needs the configuration, which a log under repair does not give.
+bool looks_for_other_clusters(const ServerConfig& config, const LocalState& local) {
+  return local.is_leaderless || (local.phase == Phase::kBeforeServing && !config.is_first_start &&
+                                 local.configuration.contains(config.self));
 }
 
 // Returns a durable stop. `origin` has founded the second cluster, or was forced to continue alone.
@@ -482,7 +528,7 @@ std::optional<Decision> find_earlier_cluster(const ServerConfig& config, const L
     return member.id != report.sender &&
            (is_unused || member.id == config.self || contains(report.known_nodes, member.id)) &&
            std::ranges::any_of(config.advertised,
-                               [&](const env::Address& own) { return has_address(member, own); });
+                               [&](const env::Address& own) { return member.is_at(own); });
   });
   if (other == members.all().end()) {
     return std::nullopt;
@@ -548,15 +594,16 @@ Decision decide_with_empty_directory(const ServeOptions& flags, const ServerConf
 // An outvoted store is never used again. A damaged one stays in use until a good one is known,
 // because its checksums prevent wrong answers.
 Decision decide_store(const ServerConfig& config, const LocalState& local, const Answers& answers) {
-  const StoreState& store = local.store;
-  if (!store.is_damaged && !store.is_outvoted) {
+  const ClosedStore& store = local.store;
+  const bool is_outvoted = store.condition.is_outvoted();
+  if (!store.condition.needs_replacement()) {
     return {Action::kResume};
   }
   if (!store.obstacle.empty()) {
-    return store.is_outvoted ? stop("the store is outvoted, but " + store.obstacle)
-                             : Decision{Action::kResume, store.obstacle};
+    return is_outvoted ? stop("the store is outvoted, but " + store.obstacle)
+                       : Decision{Action::kResume, store.obstacle};
   }
-  QUORATE_ASSERT(!(store.is_outvoted && store.has_own_copy));
+  QUORATE_ASSERT(!(is_outvoted && store.has_own_copy));
   const auto has_good_store = [&](const DiscoveryAnswer& answer) {
     return is_from_trusted_member(config, local, answer) && answer.report->is_intact &&
            answer.report->last.index >= store.snapshot.index &&
@@ -565,7 +612,7 @@ Decision decide_store(const ServerConfig& config, const LocalState& local, const
   if (store.has_own_copy || std::ranges::any_of(answers, has_good_store)) {
     return {Action::kRepair};
   }
-  if (store.is_outvoted) {
+  if (is_outvoted) {
     return wait("its store is outvoted, and no other member reports an intact store");
   }
   return {
@@ -578,14 +625,16 @@ Decision decide_restart(const ServeOptions& flags, const ServerConfig& config,
   if (wants_force(flags, local.markers)) {
     return decide_force(config, local, answers);
   }
-  if (const auto belongs = check_is_no_leftover(flags, config, local, answers); !belongs) {
-    return stop(belongs.error().message);
-  }
   return decide_store(config, local, answers);
 }
 
 Decision decide_while_open(const ServeOptions& flags, const ServerConfig& config,
                            const LocalState& local, const Answers& answers) {
+  if (looks_for_other_clusters(config, local)) {
+    if (const auto belongs = check_is_no_leftover(flags, config, local, answers); !belongs) {
+      return stop(belongs.error().message);
+    }
+  }
   for (const DiscoveryAnswer& answer : answers) {
     for (const auto find : {find_exclusion, find_earlier_cluster}) {
       if (auto second_cluster = find(config, local, answer)) {
@@ -593,13 +642,8 @@ Decision decide_while_open(const ServeOptions& flags, const ServerConfig& config
       }
     }
   }
-  if (local.is_leaderless) {
-    if (proves_removal(config, local, answers)) {
-      return {Action::kLeave};
-    }
-    if (const auto belongs = check_is_no_leftover(flags, config, local, answers); !belongs) {
-      return stop(belongs.error().message);
-    }
+  if (local.is_leaderless && proves_removal(config, local, answers)) {
+    return {Action::kLeave};
   }
   return {waits_for_callers(config, local) ? Action::kWait : Action::kResume};
 }
@@ -612,7 +656,7 @@ Addresses addresses_while_open(const ServerConfig& config, const LocalState& loc
   } else if (!local.is_leaderless && (local.phase == Phase::kServing || config.is_first_start)) {
     std::erase_if(addresses, [&](const auto& at) { return !contains(local.more_addresses, at); });
   }
-  if (local.is_leaderless) {
+  if (looks_for_other_clusters(config, local)) {
     add_new(addresses, addresses_to_compare(config, local));
   }
   return addresses;
@@ -646,14 +690,16 @@ PeerQuery plan_query(const ServeOptions& flags, const ServerConfig& config,
     return {named_others(config), kDiscoveryTimeout, config.joins ? kStoreGroup : GroupId{}};
   }
   if (wants_force(flags, local.markers)) {
+    Addresses addresses = configured_others(config, local);
+    if (!addresses.empty()) {  // the original of a copy answers at this member's own address
+      add_new(addresses, addresses_except(kNoNode, Members::of(local.configuration)));
+    }
+    return {addresses, kQueryTimeout, kStoreGroup};
+  }
+  if (local.store.condition.needs_replacement() && !local.store.has_own_copy) {
     return {configured_others(config, local), kQueryTimeout, kStoreGroup};
   }
-  PeerQuery query{addresses_to_compare(config, local), kRestartTimeout, kStoreGroup};
-  if ((local.store.is_damaged || local.store.is_outvoted) && !local.store.has_own_copy) {
-    add_new(query.addresses, configured_others(config, local));
-    query.timeout = kQueryTimeout;
-  }
-  return query;
+  return {};
 }
 
 Decision decide(const ServeOptions& flags, const ServerConfig& config, const LocalState& local,

@@ -9,8 +9,11 @@
 //     own configuration lacks it too, a majority of the voters must report the same one.
 //   - A good store exists if a trusted member reports an intact one, and a log that is long enough.
 //   - The majority is not lost if enough nodes with this cluster's id answer at voters' addresses.
+//     A known id with another incarnation does not count.
+//   - This directory is a copy if this member's id answers before the peer port is open.
 //   - A lone founder is a second cluster if a voter of another one lists the founder's peer URL.
-//   - The directory is a leftover if other clusters answer at half of --initial-cluster.
+//   - The directory is a leftover if other clusters answer for most other voters in its log. For
+//     a member that is alone there, --initial-cluster names these voters.
 //   - An empty member believes every report, because it has no data to lose.
 //
 // A trusted member is in this member's configuration, and has the incarnation that this member
@@ -28,6 +31,7 @@
 #include "server/config/markers.h"
 #include "server/config/serve_options.h"
 #include "server/config/server_config.h"
+#include "server/store/store_condition.h"
 
 namespace quorate::server {
 
@@ -37,10 +41,9 @@ enum class Phase : std::uint8_t {
   kServing,
 };
 
-// The state of the store before the member opens it (store_repair.h).
-struct StoreState {
-  bool is_damaged = false;
-  bool is_outvoted = false;
+// The store before the member opens it (store_repair.h).
+struct ClosedStore {
+  StoreCondition condition;
   bool has_own_copy = false;  // the store is only damaged, and snapshot and log are verified
   LogPosition snapshot;       // a copy from another member must contain this entry
   std::string obstacle;       // why the store cannot be set aside; empty if it can
@@ -53,7 +56,7 @@ struct LocalState {
   KnownPeers known_peers;
   Configuration configuration;  // the latest one in the log; empty if it is not needed or not known
   Index configuration_index;
-  StoreState store;
+  ClosedStore store;
   std::string force_obstacle;  // why the files do not permit --force-new-cluster; empty if they do
   NodeId applicant;            // the id for which an empty member applies with --self-heal
   Duration open_for{0};        // the time since the member has opened its peer port
@@ -85,7 +88,8 @@ struct Decision {
   Action action = Action::kResume;
   std::string reason = {};  // for kWait and kStop, and for kResume with a damaged store
   std::optional<ServerConfig> config = {};
-  bool is_second_cluster = false;  // the stop lasts until an operator overrules it
+  std::vector<env::Address> new_addresses = {};  // for kForce; empty if the member keeps its own
+  bool is_second_cluster = false;                // the stop lasts until an operator overrules it
 };
 
 // Returns whether --force-new-cluster is set, and has not been used up.

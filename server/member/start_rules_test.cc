@@ -226,50 +226,114 @@ TEST(StartRules, AnApplicantWaitsUntilItIsAdmittedOrAllMembersAreEmpty) {
        {"not committed", [&](Facts& f) { admit(f).committed = false; }, kWait}});
 }
 
-TEST(StartRules, AMemberResumesUnlessItHasStoppedForGoodOrIsALeftover) {
+TEST(StartRules, AMemberResumesUnlessItHasStoppedForGood) {
+  check(unchanged,
+        {{"silence", unchanged, kResume},
+         {"removed", [](Facts& f) { f.local.markers[marker::kRemoved]; }, kStop, "removed"},
+         {"stopped", [](Facts& f) { f.local.markers[marker::kSecondCluster] = "why"; }, kStop,
+          "why"}});
+}
+
+TEST(StartRules, AMemberIsALeftoverIfOtherClustersAnswerForTheVotersInItsLog) {
+  check([](Facts& f) { f.local.phase = Phase::kBeforeServing; },
+        {{"silence", unchanged, kResume},
+         {"one foreign host", [](Facts& f) { f.answer(2).cluster = kForeign; }, kResume},
+         {"two foreign hosts", &Facts::answer_as_foreigners, kStop, "is of cluster 4e"},
+         {"an applicant has no cluster",
+          [](Facts& f) {
+            f.answer(2).cluster = kForeign;
+            f.answer_as_applicant(3);
+          },
+          kResume},
+         {"a lone founder must stop instead",
+          [](Facts& f) {
+            f.answer_as_foreigners();
+            f.reports[2].configuration = configuration_of({2});
+            f.reports[2].configuration_index = Index{};
+          },
+          kResume},
+         {"stale flags",
+          [](Facts& f) {
+            f.answer_as_foreigners();
+            f.local.configuration = configuration_of({1, 4, 5});
+          },
+          kResume},
+         {"flags that name no peer",
+          [](Facts& f) {
+            f.answer_as_foreigners();
+            f.config.members = {};
+          },
+          kStop, "start its peers"},
+         {"learners",
+          [](Facts& f) {
+            f.answer_as_foreigners();
+            f.local.configuration.voters = {kSelf};
+            f.local.configuration.learners = {NodeId{2}, NodeId{3}};
+          },
+          kResume},
+         {"a log under repair",
+          [](Facts& f) {
+            f.answer_as_foreigners();
+            f.local.configuration = {};
+          },
+          kResume}});
+}
+
+TEST(StartRules, AMemberThatIsAloneInItsLogComparesItselfWithItsFlags) {
   check(
-      unchanged,
-      {{"silence", unchanged, kResume},
-       {"removed", [](Facts& f) { f.local.markers[marker::kRemoved]; }, kStop, "removed"},
-       {"stopped", [](Facts& f) { f.local.markers[marker::kSecondCluster] = "why"; }, kStop, "why"},
-       {"one foreign host", [](Facts& f) { f.answer(2).cluster = kForeign; }, kResume},
-       {"two foreign hosts", &Facts::answer_as_foreigners, kStop, "is of cluster 4e"},
-       {"an applicant has no cluster",
-        [](Facts& f) {
-          f.answer(2).cluster = kForeign;
-          f.answer_as_applicant(3);
-        },
-        kResume},
-       {"a lone founder must stop instead",
-        [](Facts& f) {
-          f.answer_as_foreigners();
-          f.reports[2].configuration = configuration_of({2});
-          f.reports[2].configuration_index = Index{};
-        },
-        kResume},
-       {"restored alone",
-        [](Facts& f) {
-          f.answer_as_foreigners();
-          f.local.markers[marker::kRestoredAlone];
-        },
-        kResume}});
+      [](Facts& f) {
+        f.local.phase = Phase::kBeforeServing;
+        f.local.configuration = configuration_of({1});
+        f.answer_as_foreigners();
+      },
+      {{"other clusters", unchanged, kStop, "remove that peer from --initial-cluster"},
+       {"restored alone", [](Facts& f) { f.local.markers[marker::kRestoredAlone]; }, kResume}});
 }
 
 TEST(StartRules, ForceActsOnlyWithoutAMajority) {
   check([](Facts& f) { f.flags.force_new_cluster = true; },
         {{"silence", unchanged, kForce},
          {"foreign hosts", &Facts::answer_as_foreigners, kForce},
-         {"a majority", [](Facts& f) { f.answer(2); }, kStop, "not lost"},
+         {"a majority", [](Facts& f) { f.answer(2); }, kStop, "give them up, stop them first"},
+         {"a cluster that was founded again",
+          [](Facts& f) { f.answer(2).incarnation = Incarnation{9}; }, kForce},
          {"another member was forced", [](Facts& f) { f.answer_as_forced(2); }, kStop,
           "already continues"},
          {"no store", [](Facts& f) { f.local.force_obstacle = "why"; }, kStop, "why"},
          {"used up", [](Facts& f) { f.local.markers[marker::kIgnoreForce]; }, kResume}});
 }
 
+// A copy of member 1 starts with --force-new-cluster on host 9, and member 2 answers.
+void forced_copy(Facts& f) {
+  f.flags.force_new_cluster = f.config.advertises_urls = true;
+  f.config.advertised = f.config.listen_peers = {address_of(9)};
+  f.answer(2);
+}
+
+TEST(StartRules, ForceMakesACopyIndependentIfItsOriginalAnswers) {
+  check(forced_copy, {{"the original answers", [](Facts& f) { f.answer(1); }, kForce},
+                      {"the original is down", unchanged, kStop, "quorate snapshot extract"},
+                      {"no store",
+                       [](Facts& f) {
+                         f.answer(1);
+                         f.local.force_obstacle = "why";
+                       },
+                       kStop, "why"}});
+}
+
+TEST(StartRules, AForcedMemberTakesTheAdvertisedUrlUnlessItListensAtItsOldOne) {
+  Facts facts;
+  forced_copy(facts);
+  facts.reports.clear();
+  EXPECT_THAT(facts.decision().new_addresses, testing::ElementsAre(address_of(9)));
+  facts.config.listen_peers = {address_of(1)};
+  EXPECT_THAT(facts.decision().new_addresses, testing::IsEmpty());
+}
+
 TEST(StartRules, ADamagedStoreIsSetAsideOnlyIfAGoodOneIsKnown) {
   check(
       [](Facts& f) {
-        f.local.store.is_damaged = true;
+        f.local.store.condition.files = StoreCondition::Files::kCorrupt;
         f.local.store.snapshot = {Index{10}, Term{2}};
       },
       {{"silence", unchanged, kResume, "no other member reports an intact store"},
@@ -288,7 +352,7 @@ TEST(StartRules, ADamagedStoreIsSetAsideOnlyIfAGoodOneIsKnown) {
 }
 
 TEST(StartRules, AnOutvotedStoreIsNeverUsedAgain) {
-  check([](Facts& f) { f.local.store.is_outvoted = true; },
+  check([](Facts& f) { f.local.store.condition.agreement = StoreCondition::Agreement::kOutvoted; },
         {{"one intact member", [](Facts& f) { f.answer(3); }, kRepair},
          {"silence", unchanged, kWait, "no other member reports an intact store"},
          {"no room", [](Facts& f) { f.local.store.obstacle = "no room"; }, kStop, "no room"}});
@@ -360,7 +424,7 @@ TEST(StartRules, AMemberWithoutALeaderLeavesOnlyAfterALaterCommittedConfiguratio
          {"a silent host may be of its own cluster",
           [](Facts& f) {
             f.answer_as_foreigners();
-            f.config.others["d"] = {address_of(4)};
+            f.local.configuration = configuration_of({1, 2, 3, 4});
           },
           kResume}});
 }

@@ -1,7 +1,6 @@
 #include "server/member/store_repair.h"
 
 #include <algorithm>
-#include <array>
 #include <cstddef>
 #include <string_view>
 #include <utility>
@@ -19,7 +18,8 @@
 namespace quorate::server {
 namespace {
 
-using FaultKind = StoreFault::Kind;
+using Agreement = StoreCondition::Agreement;
+using FileState = StoreCondition::Files;
 
 // A file counts as damaged if it has been unreadable for this many seconds.
 constexpr std::int64_t kMaxReadErrorSeconds = 60;
@@ -27,27 +27,56 @@ constexpr std::int64_t kMaxReadErrorSeconds = 60;
 constexpr std::int64_t kMaxRepairsPerDay = 3;
 constexpr std::int64_t kSecondsPerDay = 86'400;
 
-constexpr std::array<std::string_view, 3> kFaultNames{"unreadable", "damaged", "outvoted"};
 constexpr std::string_view kDamagedPrefix = "store.damaged";
 constexpr std::string_view kOutvotedPrefix = "store.outvoted-";
 
-// The marker of a fault contains its date, its kind and its reason, separated by spaces. An invalid
+// ---- Markers
+
+// Returns the word for the most serious fault in its marker, or an empty text if there is none.
+std::string_view fault_name(const StoreCondition& condition) {
+  if (condition.is_outvoted()) {
+    return "outvoted";
+  }
+  if (condition.files == FileState::kCorrupt) {
+    return "damaged";
+  }
+  return condition.files == FileState::kReadable ? "" : "unreadable";
+}
+
+struct RecordedCondition {
+  StoreCondition condition;
+  std::int64_t fault_date = 0;
+  std::string fault_reason;
+};
+
+// The marker of a fault contains its date, its name and its reason, separated by spaces. An invalid
 // one is ignored, because the member finds a lasting fault again.
-std::optional<StoreFault> recorded_fault(const Markers& markers) {
+RecordedCondition recorded_in(const Markers& markers) {
+  RecordedCondition recorded;
+  StoreCondition& condition = recorded.condition;
+  condition.is_rebuilding = markers.contains(marker::kStoreRepair);
+  if (markers.contains(marker::kStoreDisputed)) {
+    condition.agreement = Agreement::kDisputed;
+  }
   if (!markers.contains(marker::kStoreFault)) {
-    return std::nullopt;
+    return recorded;
   }
   const std::vector<std::string> fields =
       absl::StrSplit(markers.at(marker::kStoreFault), absl::MaxSplits(' ', 2));
-  if (fields.size() != 3) {
-    return std::nullopt;
-  }
   const auto date = parse_integer<std::int64_t>(fields[0]);
-  const auto* const kind = std::ranges::find(kFaultNames, fields[1]);
-  if (!date || kind == kFaultNames.end()) {
-    return std::nullopt;
+  if (fields.size() != 3 || !date) {
+    return recorded;
   }
-  return StoreFault{static_cast<FaultKind>(kind - kFaultNames.begin()), *date, fields[2]};
+  if (fields[1] == "outvoted") {
+    condition.agreement = Agreement::kOutvoted;
+  } else if (fields[1] == "damaged") {
+    condition.files = FileState::kCorrupt;
+  } else if (fields[1] == "unreadable") {
+    condition.files = FileState::kReadError;
+  }
+  recorded.fault_date = *date;
+  recorded.fault_reason = fields[2];
+  return recorded;
 }
 
 // ---- Files
@@ -189,24 +218,44 @@ Result<StoppedLog> inspect_log(env::Files& files, const std::string& node_direct
 
 }  // namespace
 
+StoreCondition StoreRepair::condition() const {
+  const MutexLock lock{mutex_};
+  return condition_;
+}
+
+template <class Change>
+void StoreRepair::update(Change change) {
+  const MutexLock lock{mutex_};
+  change(condition_);
+}
+
 // ---- Before the runtime is open
 
 Result<void> StoreRepair::inspect(LocalState& local, const wal::WalOptions& options) {
-  is_under_repair_ = local.markers.contains(marker::kStoreRepair);
+  RecordedCondition recorded = recorded_in(local.markers);
   is_fault_recorded_ = local.markers.contains(marker::kStoreFault);
-  fault_ = recorded_fault(local.markers);
+  is_dispute_recorded_ = local.markers.contains(marker::kStoreDisputed);
+  if (recorded.condition.is_disputed()) {  // an operator may have moved the store away
+    const auto entries = env_.files().list(config_.store_directory);
+    if (!entries && entries.error().code == ErrorCode::kNotFound) {
+      recorded.condition.agreement = Agreement::kAgreed;
+    }
+  }
+  update([&](StoreCondition& condition) { condition = recorded.condition; });
+  fault_date_ = recorded.fault_date;
+  fault_reason_ = recorded.fault_reason;
+  QUORATE_RETURN_IF_ERROR(record_dispute());
   retry_read();
-  local.store.is_outvoted = fault_ && fault_->kind == FaultKind::kOutvoted;
-  if (health() != StoreHealth::kDamaged) {
+  local.store.condition = condition();
+  if (!local.store.condition.needs_replacement()) {
     return {};
   }
   was_damaged_at_start_ = true;
   if (const auto possible = check_can_set_aside(); !possible) {
     local.store.obstacle = possible.error().message;
   }
-  local.store.is_damaged = !local.store.is_outvoted;
   const auto log = inspect_log(env_.files(), config_.node_directory, options,
-                               /*verifies_snapshot=*/local.store.is_damaged);
+                               /*verifies_snapshot=*/!local.store.condition.is_outvoted());
   QUORATE_RETURN_IF_ERROR(log);
   local.configuration = log->configuration;
   local.store.has_own_copy = log->can_rebuild_store;
@@ -217,7 +266,8 @@ Result<void> StoreRepair::inspect(LocalState& local, const wal::WalOptions& opti
 // The member's own snapshots repeat a difference, and contain nothing that the outvoted store
 // lacks.
 Result<void> StoreRepair::set_store_aside() {
-  QUORATE_ASSERT(health() == StoreHealth::kDamaged && is_fault_recorded_);
+  const StoreCondition old = condition();
+  QUORATE_ASSERT(old.needs_replacement() && old.may_be_set_aside() && is_fault_recorded_);
   env::Files& files = env_.files();
   const std::string& node = config_.node_directory;
   const auto lock = wal::DataDirectory::open(files, node, config_.cluster, config_.self);
@@ -225,8 +275,8 @@ Result<void> StoreRepair::set_store_aside() {
   QUORATE_RETURN_IF_ERROR(add_to_repair_history(files, config_, as_repair()));
   QUORATE_RETURN_IF_ERROR(write_marker(files, node, marker::kStoreRepair, ""));
   std::string name{kDamagedPrefix};
-  if (fault_->kind == FaultKind::kOutvoted) {
-    name = fmt::format("{}{}", kOutvotedPrefix, fault_->date);
+  if (!old.may_be_deleted()) {
+    name = fmt::format("{}{}", kOutvotedPrefix, fault_date_);
     QUORATE_RETURN_IF_ERROR(discard_folder(files, lock->snapshots()));
   }
   const std::string member = env::parent_of(config_.store_directory);
@@ -237,22 +287,22 @@ Result<void> StoreRepair::set_store_aside() {
   QUORATE_RETURN_IF_ERROR(files.sync_directory(member));
   QUORATE_RETURN_IF_ERROR(remove_marker(files, node, marker::kStoreFault));
   log_.warn("this member has set its store aside, and builds a new one",
-            {{"reason", fault_->reason}, {"old-store", aside}});
-  fault_.reset();
+            {{"reason", fault_reason_}, {"old-store", aside}});
+  update([](StoreCondition& condition) { condition = {.is_rebuilding = true}; });
   is_fault_recorded_ = was_damaged_at_start_ = false;
-  is_under_repair_ = true;
-  return {};
+  return record_dispute();
 }
 
 Result<void> check_has_store(env::Files& files, const std::string& node_directory) {
   const auto markers = read_markers(files, node_directory);
   QUORATE_RETURN_IF_ERROR(markers);
-  if (recorded_fault(*markers).value_or(StoreFault{}).kind == FaultKind::kOutvoted) {
+  const StoreCondition condition = recorded_in(*markers).condition;
+  if (!condition.may_be_forced()) {
     return invalid(
         "the store of this member is outvoted. Force another member, or restore the snapshot that "
         "`quorate snapshot extract` writes from this store");
   }
-  if (!markers->contains(marker::kStoreRepair)) {
+  if (!condition.is_rebuilding) {
     return {};
   }
   const auto log = inspect_log(files, node_directory, {}, /*verifies_snapshot=*/true);
@@ -269,39 +319,73 @@ Result<void> check_has_store(env::Files& files, const std::string& node_director
 
 void StoreRepair::on_error(const Error& error) {
   if (error.code == ErrorCode::kCorrupt) {
-    note(FaultKind::kDamaged, error.message);
+    note(FileState::kCorrupt, error.message);
   } else if (kv::is_disk_error(error)) {
-    note(FaultKind::kReadError, error.message);
+    note(FileState::kReadError, error.message);
   }
 }
 
-void StoreRepair::on_outvoted(const std::string& why) { note(FaultKind::kOutvoted, why); }
-
 // Keeps the date of the first fault, unless the new one is more serious.
-void StoreRepair::note(FaultKind kind, const std::string& reason) {
+void StoreRepair::note(FileState files, const std::string& reason) {
   has_fault_recurred_ = true;
-  if (fault_ && fault_->kind >= kind) {
+  if (const StoreCondition known = condition(); known.files >= files || known.is_outvoted()) {
     return;
   }
-  fault_ = StoreFault{kind, date_now(), reason};
-  if (kind == FaultKind::kReadError) {
+  update([files](StoreCondition& condition) { condition.files = files; });
+  fault_date_ = date_now();
+  fault_reason_ = reason;
+  if (files == FileState::kReadError) {
     log_.error("the disk of the store reports an error", {{"error", reason}});
-  } else if (kind == FaultKind::kDamaged) {
+  } else {
     log_.error("the store is damaged", {{"error", reason}});
   }
 }
 
+void StoreRepair::on_outvoted(const std::string& why) {
+  if (!condition().is_outvoted()) {
+    update([](StoreCondition& condition) { condition.agreement = Agreement::kOutvoted; });
+    fault_date_ = date_now();
+    fault_reason_ = why;
+  }
+}
+
+bool StoreRepair::on_store_change(const kv::Store& store) {
+  const MutexLock lock{mutex_};
+  condition_.is_copy = !store.copied_at().empty();
+  const Agreement now = store.disputed_at().empty() ? Agreement::kAgreed : Agreement::kDisputed;
+  return !condition_.is_outvoted() && std::exchange(condition_.agreement, now) != now;
+}
+
+// The marker of an outvoted store stays until the store is set aside.
+Result<void> StoreRepair::record_dispute() {
+  const StoreCondition now = condition();
+  if (now.is_outvoted() || now.is_disputed() == is_dispute_recorded_) {
+    return {};
+  }
+  const std::string& node = config_.node_directory;
+  QUORATE_RETURN_IF_ERROR(now.is_disputed()
+                              ? write_marker(env_.files(), node, marker::kStoreDisputed, "")
+                              : remove_marker(env_.files(), node, marker::kStoreDisputed));
+  is_dispute_recorded_ = now.is_disputed();
+  return {};
+}
+
 void StoreRepair::retry_read() {
-  if (fault_ && fault_->kind == FaultKind::kReadError &&
-      !is_still_unreadable(env_.files(), config_.store_directory, fault_->reason)) {
+  const StoreCondition now = condition();
+  if (now.files == FileState::kReadable || now.files == FileState::kCorrupt || now.is_outvoted()) {
+    return;
+  }
+  if (!is_still_unreadable(env_.files(), config_.store_directory, fault_reason_)) {
     log_.info("the store is readable again");
     forget_fault();
+  } else if (date_now() - fault_date_ >= kMaxReadErrorSeconds) {
+    update([](StoreCondition& condition) { condition.files = FileState::kUnreadable; });
   }
 }
 
 // If the marker cannot be removed, the next start examines the fault again.
 void StoreRepair::forget_fault() {
-  fault_.reset();
+  update([](StoreCondition& condition) { condition.files = FileState::kReadable; });
   was_damaged_at_start_ = false;
   if (std::exchange(is_fault_recorded_, false)) {
     static_cast<void>(remove_marker(env_.files(), config_.node_directory, marker::kStoreFault));
@@ -310,12 +394,19 @@ void StoreRepair::forget_fault() {
 
 // Uses the date of the fault instead of the present one, so that waiting does not permit a repair.
 Result<void> StoreRepair::check_can_set_aside() {
-  QUORATE_ASSERT(fault_.has_value());
+  if (!condition().may_be_set_aside()) {
+    return invalid(
+        fmt::format("the store is disputed: it has differed from another member's, so it may have "
+                    "the only copy of some writes. Start the other members, so that a majority "
+                    "decides. Or stop this member, "
+                    "and move {} to a safe place",
+                    config_.store_directory));
+  }
   const auto history = read_repair_history(env_.files(), config_);
   QUORATE_RETURN_IF_ERROR(history);
   const auto recent = std::ranges::count_if(*history, [&](const Repair& each) {
     return each.kind == RepairKind::kStore && each != as_repair() &&
-           each.date > fault_->date - kSecondsPerDay;
+           each.date > fault_date_ - kSecondsPerDay;
   });
   if (recent >= kMaxRepairsPerDay) {
     return invalid(fmt::format(
@@ -335,24 +426,28 @@ Result<void> StoreRepair::check_can_set_aside() {
   return {};
 }
 
+// The dispute comes first, because a start would delete a damaged store without it.
 Result<void> StoreRepair::record_fault() {
-  if (!fault_) {
+  QUORATE_RETURN_IF_ERROR(record_dispute());
+  const std::string_view name = fault_name(condition());
+  if (name.empty()) {
     return {};
   }
   is_fault_recorded_ = true;
-  const std::string_view kind = kFaultNames.at(static_cast<std::size_t>(fault_->kind));
   return write_marker(env_.files(), config_.node_directory, marker::kStoreFault,
-                      fmt::format("{} {} {}", fault_->date, kind, fault_->reason));
+                      fmt::format("{} {} {}", fault_date_, name, fault_reason_));
 }
 
 // Recorded damage that has not recurred may have been a passing error, for example of the memory.
 void StoreRepair::on_caught_up() {
-  if (fault_ && fault_->kind == FaultKind::kDamaged && !has_fault_recurred_) {
+  const StoreCondition before = condition();
+  if (before.files == FileState::kCorrupt && !before.is_outvoted() && !has_fault_recurred_) {
     forget_fault();
   }
-  if (!std::exchange(is_under_repair_, false)) {
+  if (!before.is_rebuilding) {
     return;
   }
+  update([](StoreCondition& condition) { condition.is_rebuilding = false; });
   for (const Result<void>& done :
        {delete_damaged_stores(env_.files(), config_),
         remove_marker(env_.files(), config_.node_directory, marker::kStoreRepair)}) {
@@ -362,15 +457,6 @@ void StoreRepair::on_caught_up() {
     }
   }
   log_.info("the store is repaired");
-}
-
-StoreHealth StoreRepair::health() const {
-  if (!fault_) {
-    return StoreHealth::kIntact;
-  }
-  const bool may_pass =
-      fault_->kind == FaultKind::kReadError && date_now() - fault_->date < kMaxReadErrorSeconds;
-  return may_pass ? StoreHealth::kReadError : StoreHealth::kDamaged;
 }
 
 std::vector<std::string> StoreRepair::outvoted_stores() {
@@ -388,14 +474,15 @@ std::int64_t StoreRepair::date_now() const {
 
 // Every user may read the history, so it contains no paths.
 Repair StoreRepair::as_repair() const {
-  QUORATE_ASSERT(fault_.has_value());
-  Repair repair{RepairKind::kStore, fault_->date, fault_->reason};
-  if (fault_->kind == FaultKind::kReadError) {
-    repair.reason = "A file of the store has been unreadable for a minute.";
-  } else if (fault_->kind == FaultKind::kDamaged) {
-    repair.reason = "A file of the store is damaged.";
+  const StoreCondition now = condition();
+  QUORATE_ASSERT(now.needs_replacement());
+  if (now.is_outvoted()) {
+    return {RepairKind::kStore, fault_date_, fault_reason_};
   }
-  return repair;
+  return {RepairKind::kStore, fault_date_,
+          now.files == FileState::kCorrupt
+              ? "A file of the store is damaged."
+              : "A file of the store has been unreadable for a minute."};
 }
 
 }  // namespace quorate::server

@@ -137,12 +137,10 @@ void describe_caller(OverviewResponse& overview, const kv::Auth& auth, const kv:
   }
 }
 
-// Adds the state of the store and the latest repairs. `date` is in seconds since 1970.
+// Adds the latest repairs. `date` is in seconds since 1970.
 void describe_repairs(quoratepb::MemberReport& report, const ServerStats::Values& values,
                       std::int64_t date) {
   constexpr std::size_t kListedRepairs = 10;
-  report.set_store_faulty(values.store_health == StoreHealth::kDamaged || values.store_differs);
-  report.set_store_under_repair(values.store_is_under_repair);
   const std::span repairs{values.repairs};
   for (const Repair& each : repairs.last(std::min(repairs.size(), kListedRepairs))) {
     quoratepb::Repair& repair = *report.add_repairs();
@@ -321,6 +319,9 @@ Console::Report Console::report(const Result<Status>& raft_status, std::uint32_t
   const ServerStats::Values values = backend.stats().values();
   own.set_disk_low(values.disk_is_low);
   own.set_memory_low(values.memory_is_low);
+  const StoreCondition condition = backend.store_condition();
+  own.set_store_faulty(condition.is_faulty());
+  own.set_store_under_repair(condition.is_rebuilding);
   describe_repairs(own, values, context_.date());
   own.set_stopped(!raft_status || raft_status->at.stopped);
   if (raft_status) {

@@ -126,9 +126,9 @@ TEST_F(ConsoleTest, TheOverviewShowsTheTroubleOfASingleMember) {
   EXPECT_THAT(problems(), testing::ElementsAre(Problem::MEMORY_LOW));
   backend.stats().set_disk_low(true);
   EXPECT_THAT(problems(), testing::ElementsAre(Problem::DISK_LOW));
-  backend.stats().set_store_health(StoreHealth::kDamaged);
+  backend.set_condition({.agreement = StoreCondition::Agreement::kDisputed});
   EXPECT_THAT(problems(), testing::ElementsAre(Problem::STORE_FAULTY));
-  backend.stats().set_store_under_repair(true);
+  backend.set_condition({.is_rebuilding = true});
   EXPECT_THAT(problems(), testing::ElementsAre(Problem::STORE_UNDER_REPAIR));
 }
 

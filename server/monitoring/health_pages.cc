@@ -78,7 +78,7 @@ void health(ServiceContext& context, const rpc::PageRequest& request, const rpc:
     if (why.empty() && needs_log && context.backend.stats().log_hangs()) {
       why = "THE DISK HANGS";
     }
-    if (why.empty() && context.backend.stats().store_is_damaged()) {
+    if (why.empty() && context.backend.store_condition().needs_replacement()) {
       why = kDamaged;
     }
     context.backend.stats().count(why.empty() ? &ServerStats::Values::healthy
@@ -98,7 +98,7 @@ using CheckCallback = std::function<void(const std::string& why)>;  // empty: th
 
 // The only member of a cluster stays ready with a damaged store, and serves what it can read.
 void check_corruption(ServiceContext& context, const CheckCallback& callback) {
-  if (context.backend.stats().is_damaged_and_not_alone()) {
+  if (context.backend.is_damaged_and_not_alone()) {
     callback(kDamaged);
     return;
   }

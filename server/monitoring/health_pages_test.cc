@@ -79,7 +79,7 @@ TEST_F(PagesTest, AMemberWhoseStoreDoesNotAnswerIsAlive) {
 }
 
 TEST_F(PagesTest, AMemberWithADamagedStoreIsNotHealthyAndIsOnlyReadyIfItIsAlone) {
-  backend.stats().set_store_health(StoreHealth::kDamaged);
+  backend.set_condition({.files = StoreCondition::Files::kCorrupt});
   backend.stats().set_members({backend.self()});
   EXPECT_EQ(show("/health").status, 503);
   EXPECT_EQ(show("/readyz").status, 200);

@@ -116,14 +116,23 @@ void add_repairs(PrometheusWriter& text, const ServerStats::Values& values) {
                                           [](const Repair& each) { return name_of(each.kind); });
     text.add(static_cast<double>(count), label("kind", std::string{kind}));
   }
-  text.gauge("quorate_store_under_repair", "1 while this member replaces its store by a copy.",
-             values.store_is_under_repair);
   const std::vector<std::string>& outvoted = values.outvoted_stores;
   text.begin(
       "quorate_outvoted_stores", MetricKind::kGauge,
       "Outvoted stores that wait for an operator to delete them. The label names the oldest.");
   text.add(static_cast<double>(outvoted.size()),
            label("folder", outvoted.empty() ? "none" : outvoted.front()));
+}
+
+void add_store_condition(PrometheusWriter& text, const StoreCondition& condition) {
+  text.gauge("quorate_store_damaged",
+             "1 while a file of the store is damaged, or has been unreadable for a minute.",
+             condition.is_damaged());
+  text.gauge("quorate_store_differs",
+             "1 while the store differs from another voter's, and no majority has decided.",
+             condition.is_disputed());
+  text.gauge("quorate_store_under_repair", "1 while this member replaces its store by a copy.",
+             condition.is_rebuilding);
 }
 
 void add_measures(PrometheusWriter& text, NodeId self, const ServerStats::Values& values) {
@@ -142,12 +151,6 @@ void add_measures(PrometheusWriter& text, NodeId self, const ServerStats::Values
              values.store_is_full);
   text.gauge("quorate_log_disk_full", "1 while the disk of the Raft log is full.",
              values.log_is_full);
-  text.gauge("quorate_store_damaged",
-             "1 while a file of the store is damaged, or has been unreadable for a minute.",
-             values.store_health == StoreHealth::kDamaged);
-  text.gauge("quorate_store_differs",
-             "1 while the store differs from another voter's, and no majority has decided.",
-             values.store_differs);
   text.counter("etcd_server_heartbeat_send_failures_total",
                "Heartbeats that this member has sent too late as the leader.",
                values.late_heartbeats);
@@ -456,6 +459,7 @@ std::string write_page(const Sources& from, const Status& raft_status,
     add_store(text, *stored);
   }
   add_measures(text, from.context.backend.self(), from.context.backend.stats().values());
+  add_store_condition(text, from.context.backend.store_condition());
   add_log_metrics(text, from.context.dropped_log_lines());
   add_watches(text, from.watches.sizes());
   text.untyped("etcd_server_snapshot_apply_in_progress_total",

@@ -21,8 +21,7 @@ void check(ServiceContext& context, const Answered& answered) {
                                : grpc_health::HealthCheckResponse::NOT_SERVING);
     answered(response);
   };
-  const ServerStats& stats = context.backend.stats();
-  if (stats.disk_is_full() || stats.is_damaged_and_not_alone()) {
+  if (context.backend.stats().disk_is_full() || context.backend.is_damaged_and_not_alone()) {
     respond(false);
     return;
   }

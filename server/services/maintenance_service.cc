@@ -50,7 +50,7 @@ rpc::Status fill_status(const ServiceContext& context, const Status& raft_status
     response.add_errors(
         "this member has not applied its log yet, so its revision and indexes may be too low");
   }
-  if (context.backend.stats().store_is_damaged()) {
+  if (context.backend.store_condition().needs_replacement()) {
     response.add_errors("the store of this member is damaged; its log names the remedy");
   }
   for (const kv::Alarm& alarm : store.settings().alarms()) {

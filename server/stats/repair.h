@@ -22,12 +22,6 @@ inline std::string_view name_of(RepairKind kind) {
   return kRepairKindNames.at(static_cast<std::size_t>(kind));
 }
 
-enum class StoreHealth : std::uint8_t {
-  kIntact,
-  kReadError,  // the disk fails to read a file, which may pass
-  kDamaged,    // a checksum is wrong, a file is missing, or a read error has lasted for a minute
-};
-
 struct Repair {
   RepairKind kind = RepairKind::kStore;
   std::int64_t date = 0;  // in seconds since 1970

@@ -72,19 +72,9 @@ void ServerStats::set_memory_low(bool is_low) {
   values_.memory_is_low = is_low;
 }
 
-void ServerStats::set_store_under_repair(bool is_under_repair) {
-  const MutexLock lock{mutex_};
-  values_.store_is_under_repair = is_under_repair;
-}
-
 void ServerStats::set_repairs(std::vector<Repair> repairs) {
   const MutexLock lock{mutex_};
   values_.repairs = std::move(repairs);
-}
-
-void ServerStats::set_store_differs(bool differs) {
-  const MutexLock lock{mutex_};
-  values_.store_differs = differs;
 }
 
 void ServerStats::set_outvoted_stores(std::vector<std::string> folders) {
@@ -92,29 +82,14 @@ void ServerStats::set_outvoted_stores(std::vector<std::string> folders) {
   values_.outvoted_stores = std::move(folders);
 }
 
-void ServerStats::set_store_health(StoreHealth health) {
-  const MutexLock lock{mutex_};
-  values_.store_health = health;
-}
-
-StoreHealth ServerStats::store_health() const {
-  const MutexLock lock{mutex_};
-  return values_.store_health;
-}
-
-bool ServerStats::store_is_intact() const {
-  const MutexLock lock{mutex_};
-  return values_.store_health == StoreHealth::kIntact && !values_.store_differs;
-}
-
-bool ServerStats::is_damaged_and_not_alone() const {
-  const MutexLock lock{mutex_};
-  return values_.store_health == StoreHealth::kDamaged && members_.size() > 1;
-}
-
 void ServerStats::set_members(std::vector<NodeId> members) {
   const MutexLock lock{mutex_};
   members_ = std::move(members);
+}
+
+std::size_t ServerStats::member_count() const {
+  const MutexLock lock{mutex_};
+  return members_.size();
 }
 
 void ServerStats::measured(NodeId peer, const Traffic& traffic) {

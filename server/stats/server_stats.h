@@ -83,9 +83,6 @@ class ServerStats {
     bool log_is_full = false;
     bool disk_is_low = false;    // the store is near this member's own limit, or above it
     bool memory_is_low = false;  // the index is near its share of the memory budget, or above it
-    bool store_differs = false;  // from that of another voter, and no majority has decided
-    StoreHealth store_health = StoreHealth::kIntact;
-    bool store_is_under_repair = false;
     std::vector<std::string> outvoted_stores;  // the folders that wait for an operator
     std::vector<Repair> repairs;               // also those before the start, the oldest first
   };
@@ -111,17 +108,8 @@ class ServerStats {
   // Sets whether a write to the log has been unfinished for seconds. Returns the previous value.
   bool set_log_hangs(bool hangs) { return log_hangs_.exchange(hangs); }
   [[nodiscard]] bool log_hangs() const { return log_hangs_; }
-  void set_store_differs(bool differs);
-  void set_store_under_repair(bool is_under_repair);
   void set_outvoted_stores(std::vector<std::string> folders);
   void set_repairs(std::vector<Repair> repairs);
-  void set_store_health(StoreHealth health);
-  [[nodiscard]] StoreHealth store_health() const;
-  [[nodiscard]] bool store_is_damaged() const { return store_health() == StoreHealth::kDamaged; }
-  // Returns whether another member may rely on a copy of this store.
-  [[nodiscard]] bool store_is_intact() const;
-  // Returns whether the store is damaged, and the cluster has other members for the clients.
-  [[nodiscard]] bool is_damaged_and_not_alone() const;
   void set_resources(Resources resources) {
     const MutexLock lock{mutex_};
     values_.resources = std::move(resources);
@@ -132,6 +120,7 @@ class ServerStats {
   // Sets the members of the cluster. values() omits all other peers. They are measured
   // nevertheless, because this member may not know yet that they were added.
   void set_members(std::vector<NodeId> members);
+  [[nodiscard]] std::size_t member_count() const;
   void measured(NodeId peer, const Traffic& traffic);
   // Sets whether a peer is connected.
   void reached(NodeId peer, bool reached);

@@ -165,6 +165,13 @@ class StoreMembers : public testing::Test {
     shared.may_reject_store.insert(machine(i).name());
     member(i)->report_damage();
   }
+  server::StoreCondition condition(std::size_t i) { return member(i)->backend().store_condition(); }
+  // Lets the leader and the follower differ while the third member is down.
+  void dispute() {
+    machine(third()).kill();
+    diverge(follower);
+    world.run_for(std::chrono::seconds{20});
+  }
   void take_snapshot(std::size_t i) {
     ASSERT_TRUE(put(i, 1).ok());
     const auto is_taken = std::make_shared<bool>(false);
@@ -187,7 +194,7 @@ class StoreMembers : public testing::Test {
   void expect_repair(std::size_t i, const std::string& why, std::size_t count = 1) {
     const auto values = [&] { return member(i)->backend().stats().values(); };
     ASSERT_TRUE(until([&] {
-      return member(i) && values().repairs.size() >= count && !values().store_is_under_repair;
+      return member(i) && values().repairs.size() >= count && !condition(i).is_rebuilding;
     }));
     EXPECT_THAT(values().repairs.back().reason, testing::HasSubstr(why));
     EXPECT_TRUE(put(i, 1).ok());
@@ -417,17 +424,15 @@ TEST_F(StoreMembers, AFollowerWithOtherChangesNoticesThemAlthoughItAlwaysLags) {
 }
 
 TEST_F(StoreMembers, TwoDifferentMembersOnlyAlertUntilTheThirdDecides) {
-  machine(third()).kill();
-  diverge(follower);
-  world.run_for(std::chrono::seconds{20});
+  dispute();
   for (const std::size_t i : {leader, follower}) {
     ASSERT_NE(member(i), nullptr);
-    EXPECT_TRUE(member(i)->backend().stats().values().store_differs);
+    EXPECT_TRUE(condition(i).is_disputed());
     EXPECT_TRUE(put(i, 1).ok());
   }
   machine(third()).start();
   expect_repair(follower, "differs from those of a majority");
-  EXPECT_TRUE(until([&] { return !member(leader)->backend().stats().values().store_differs; }));
+  EXPECT_TRUE(until([&] { return !condition(leader).is_disputed(); }));
 
   // The decision has ended the dispute, so the right member accepts a snapshot again.
   machine(leader).kill();
@@ -439,6 +444,34 @@ TEST_F(StoreMembers, TwoDifferentMembersOnlyAlertUntilTheThirdDecides) {
   machine(leader).start();
   ASSERT_TRUE(until([&] { return shared.snapshots_installed > installed && member(leader); }));
   EXPECT_TRUE(put(leader, 1).ok());
+}
+
+TEST_F(StoreMembers, AStoreStaysDisputedWhileTheOtherMemberIsSilentAndAfterARestart) {
+  dispute();
+  machine(leader).kill();
+  world.run_for(std::chrono::seconds{10});
+  EXPECT_TRUE(condition(follower).is_disputed());
+  machine(follower).crash();
+  machine(follower).start();
+  ASSERT_TRUE(until([&] { return member(follower) != nullptr; }));
+  world.run_for(std::chrono::seconds{10});
+  EXPECT_TRUE(condition(follower).is_disputed());
+}
+
+TEST_F(StoreMembers, ADamagedStoreIsKeptUntilItsDisputeIsSettled) {
+  dispute();
+  take_snapshot(leader);
+  shared.may_reject_store.insert(machine(leader).name());
+  shared.failing_store = &machine(leader);
+  static_cast<void>(put(leader, 1));
+  ASSERT_TRUE(until([&] { return shared.stores_rejected > 0 && member(leader) != nullptr; }));
+  EXPECT_THAT(member(leader)->backend().stats().values().repairs, testing::IsEmpty());
+  EXPECT_TRUE(condition(leader).is_disputed());
+
+  machine(third()).start();
+  expect_repair(follower, "differs from those of a majority");
+  EXPECT_TRUE(until([&] { return condition(leader).may_be_source(); }));
+  EXPECT_THAT(files_of(leader, "/node/store-"), testing::IsEmpty());
 }
 
 TEST_F(StoreMembers, ThreeDifferentMembersRaiseTheAlarm) {

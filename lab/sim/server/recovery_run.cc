@@ -17,6 +17,7 @@ using simenv::Machine;
 // A key is this prefix and a number of kKeyDigits digits, so that a search in files finds it.
 constexpr std::string_view kKeyPrefix = "written/";
 constexpr std::size_t kKeyDigits = 8;
+constexpr const char* kKeyOfClone = "written/clone";
 constexpr std::size_t kValueBytes = 200;
 // With these sizes, the log soon drops a write, so that only stores and snapshots have it.
 constexpr std::uint64_t kSnapshotAfterBytes = 4000;
@@ -82,6 +83,7 @@ void RecoveryRun::add_machine(const MemberSetup& member) {
     TraceRecord record{world_.now(), "member", member.machine};
     shared_.trace(record.with("node", member.id.value()).text());
   }
+  machines_.push_back(&machine);
   members_.push_back(member);
   members_.back().uses_tls = setup_.uses_tls;
   members_.back().self_heals = setup_.self_heals;
@@ -91,12 +93,13 @@ void RecoveryRun::add_machine(const MemberSetup& member) {
   environment_.add(machine);
 }
 
-std::vector<Machine*> RecoveryRun::machines() const {
-  std::vector<Machine*> all;
-  for (const auto& machine : world_.machines()) {
-    all.push_back(machine.get());
-  }
-  return all;
+// The faults and the checks leave this machine alone.
+Machine& RecoveryRun::add_outsider(const MemberSetup& member, Shared& shared) {
+  Machine& machine = world_.add(member.machine);
+  machine.run([this, member, &shared](env::Env& env) {
+    return SimulatedServer::start(env, world_, member, shared);
+  });
+  return machine;
 }
 
 Machine* RecoveryRun::leader() const {
@@ -115,7 +118,8 @@ void RecoveryRun::send_request() {
     return;
   }
   world_.after(environment_.up_to(2 * setup_.pause), [this] { send_request(); });
-  Machine& machine = *world_.machines()[random_.below(members_.size())];
+  write_to_clone();
+  Machine& machine = *machines_[random_.below(members_.size())];
   SimulatedServer* const member = SimulatedEnvironment::member(machine);
   if (member == nullptr) {
     return;
@@ -127,6 +131,14 @@ void RecoveryRun::send_request() {
   etcdserverpb::RangeRequest request;
   request.set_key(acknowledged_.front());
   environment_.ask(member->connection(), "/etcdserverpb.KV/Range", request, [](auto&&...) {});
+}
+
+void RecoveryRun::write_to_clone() {
+  if (SimulatedServer* const clone = clone_ ? SimulatedEnvironment::member(*clone_) : nullptr) {
+    etcdserverpb::PutRequest request;
+    request.set_key(kKeyOfClone);
+    environment_.ask(clone->connection(), "/etcdserverpb.KV/Put", request, [](auto&&...) {});
+  }
 }
 
 void RecoveryRun::write_key(Machine& machine, MemberConnection& connection) {
@@ -167,11 +179,56 @@ void RecoveryRun::refuse_force(Machine& machine) {
   }
 }
 
-simenv::RunReport RecoveryRun::run_with_random_faults() {
+void RecoveryRun::clone(Machine& machine, bool forces_new_cluster) {
+  QUORATE_ASSERT(clone_ == nullptr);
+  MemberSetup copy = members_[machine.index()];
+  copy.machine = "clone";
+  copy.members = {};
+  copy.members.set({copy.id, {copy.machine, kPeerPort}});
+  copy.forces_new_cluster = forces_new_cluster;
+  clone_ = &add_outsider(copy, shared_by_clone_);
+  clone_->disk().copy_from(machine.disk());
+  clone_->start();
+}
+
+void RecoveryRun::leave_stale_flags() {
+  Members others;
+  for (const std::uint64_t id : {101U, 102U}) {
+    others.set({NodeId{id}, {"n" + std::to_string(id), kPeerPort}});
+  }
+  for (const Location& each : others.all()) {
+    add_outsider({.id = each.id,
+                  .machine = each.address.host,
+                  .members = others,
+                  .uses_tls = setup_.uses_tls},
+                 shared_by_other_cluster_)
+        .start();
+  }
+  for (MemberSetup& member : members_) {
+    member.stale_members = others;
+  }
+}
+
+// A clone of the only member is a cluster of its own, and such a member has only its flags to
+// compare.
+void RecoveryRun::make_operators_mistakes() {
   if (random_.one_in(4)) {
-    refuse_force(*world_.machines()[random_.below(members_.size())]);
+    refuse_force(*machines_[random_.below(members_.size())]);
     report_.counts["refused --force-new-cluster"] = 1;
   }
+  if (members_.size() > 1 && random_.one_in(4)) {
+    Machine& original = *machines_[random_.below(members_.size())];
+    clone(original, /*forces_new_cluster=*/random_.one_in(2));
+    report_.counts["clones"] = 1;
+  }
+  if (members_.size() > 1 && random_.one_in(4)) {
+    leave_stale_flags();
+    report_.counts["stale flags"] = 1;
+  }
+}
+
+simenv::RunReport RecoveryRun::run_with_random_faults() {
+  make_operators_mistakes();
   simenv::Faults faults{world_,
                         {.seed = setup_.seed,
                          .max_gap = std::chrono::seconds{5},
@@ -180,7 +237,7 @@ simenv::RunReport RecoveryRun::run_with_random_faults() {
                          .only = setup_.only_faults,
                          .trace = setup_.trace,
                          .traces_json = shared_.traces_json()},
-                        {[this] { return machines(); }, [this] { return leader(); }}};
+                        {[this] { return machines_; }, [this] { return leader(); }}};
   shared_faults_.add_faults_to(faults);
   StoreFaults stores{world_, shared_, setup_.seed % members_.size(), {}};
   stores.add_faults_to(faults, /*may_differ=*/true);
@@ -217,7 +274,7 @@ void RecoveryRun::check_service() {
   std::string problem;
   do {
     std::vector<std::shared_ptr<Answers>> answers;
-    for (Machine* machine : machines()) {
+    for (Machine* machine : machines_) {
       discard_replaced_member(*machine);
       move_disputed_store(*machine);
       probe(*machine, answers.emplace_back(std::make_shared<Answers>()));
@@ -225,7 +282,7 @@ void RecoveryRun::check_service() {
     world_.run_for(kProbeInterval);
     problem.clear();
     for (std::size_t i = 0; i < answers.size() && problem.empty(); ++i) {
-      problem = problem_of(*world_.machines()[i], *answers[i]);
+      problem = problem_of(*machines_[i], *answers[i]);
     }
   } while (!problem.empty() && world_.now() < deadline && shared_.wrong.empty());
   for (const simenv::Violation& violation : world_.violations()) {
@@ -312,10 +369,12 @@ std::string RecoveryRun::problem_of(const Machine& machine, const Answers& answe
     return name + " does not serve after the faults have passed" +
            (error != shared_.last_errors.end() ? "; its last error was: " + error->second : "");
   }
-  const auto values = member->backend().stats().values();
-  if (values.store_health != server::StoreHealth::kIntact || values.store_is_under_repair ||
-      values.store_differs) {
+  if (const server::StoreCondition store = member->backend().store_condition();
+      !store.may_be_source() || store.is_rebuilding) {
     return name + " reports a faulty store after the faults have passed";
+  }
+  if (answers.keys.contains(kKeyOfClone)) {
+    return name + " has a key that was written to a clone";
   }
   for (const std::string& key : acknowledged_) {
     if (!answers.keys.contains(key) && !in_empty_cluster_.contains(key)) {
@@ -329,7 +388,7 @@ std::string RecoveryRun::problem_of(const Machine& machine, const Answers& answe
 // enough. A differing store has all keys, so SimulatedServer checks that no right one is rejected.
 void RecoveryRun::check_copies() {
   std::set<std::string> keys;
-  for (const auto& machine : world_.machines()) {
+  for (Machine* machine : machines_) {
     collect_keys(machine->disk(), keys);
   }
   for (const auto& [machine, volume] : shared_faults_.hidden()) {

@@ -42,6 +42,11 @@ class RecoveryRun {
   // Restarts the member with --force-new-cluster, and waits for the refusal. The flag stays.
   // Requires: the other members run.
   void refuse_force(simenv::Machine& machine);
+  // Starts a copy of the machine's disk on another host, and lets the client write to it too. No
+  // member may get these keys. Requires: this is the first call.
+  void clone(simenv::Machine& machine, bool forces_new_cluster);
+  // Founds another cluster, and names its hosts in the flags of all members.
+  void leave_stale_flags();
 
  private:
   // The results of one member's test requests after the faults.
@@ -53,8 +58,10 @@ class RecoveryRun {
   };
 
   void add_machine(const MemberSetup& member);
-  [[nodiscard]] std::vector<simenv::Machine*> machines() const;
+  simenv::Machine& add_outsider(const MemberSetup& member, Shared& shared);
+  void make_operators_mistakes();
   void send_request();
+  void write_to_clone();
   void write_key(simenv::Machine& machine, MemberConnection& connection);
   void check_service();
   void discard_replaced_member(simenv::Machine& machine);
@@ -69,7 +76,11 @@ class RecoveryRun {
   // If the client's writes compare a value, read errors hit the appliers, and not only readers.
   const bool compares_values_ = setup_.seed % 4 < 3;
   Shared shared_;
+  Shared shared_by_clone_;
+  Shared shared_by_other_cluster_;
   simenv::RunReport report_;
+  std::vector<simenv::Machine*> machines_;  // of the members, which come first in the world
+  simenv::Machine* clone_ = nullptr;
   std::vector<MemberSetup> members_;
   std::set<const simenv::Machine*> with_successor_;  // a member has run on their mount points
   bool is_client_running_ = true;
@@ -77,7 +88,7 @@ class RecoveryRun {
   std::set<std::string> in_empty_cluster_;  // those that a cluster without volumes has acknowledged
   simenv::World world_{setup_.seed};
   SimulatedEnvironment environment_{world_, setup_.seed * 3 + 1, std::chrono::seconds{3}};
-  SharedFaults shared_faults_{world_, shared_};
+  SharedFaults shared_faults_{world_, shared_, machines_};
 };
 
 }  // namespace quorate::storesim

@@ -27,9 +27,9 @@ TEST(Recovery, UnderSharedFaultsBothPromisesHold) {
       counts[name] += number;
     }
   }
-  for (const char* name :
-       {"shared read errors", "shared write errors", "shared full disk", "shared pause",
-        "shared power cut", "missing volumes", "stores rejected", "refused --force-new-cluster"}) {
+  for (const char* name : {"shared read errors", "shared write errors", "shared full disk",
+                           "shared pause", "shared power cut", "missing volumes", "stores rejected",
+                           "refused --force-new-cluster", "clones", "stale flags"}) {
     EXPECT_GT(counts[name], 0U) << name;
   }
 }

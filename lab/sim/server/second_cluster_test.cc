@@ -1,4 +1,5 @@
-// Simulates the accidents that could leave two clusters (ADR 30), with and without other faults.
+// Simulates the accidents that could leave two clusters (ADR 30), or two servers for one member
+// (ADR 45), with and without other faults.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -124,6 +125,31 @@ class Hosts {
       world_.run_for(10s);
       ASSERT_TRUE(writes(host));
     }
+  }
+  // Gives a new host a copy of another one's disk, and flags with its own peer URL.
+  void copy(int from, int to) {
+    Members alone;
+    alone.set(location_of(setup(from).id, to));
+    install(to, {setup(from).id, name_of(to), false, alone});
+    machine(to).disk().copy_from(machine(from).disk());
+  }
+  // Runs `member update` at the member `at`, which moves the member of `from` to the host `to`.
+  void update_url(int at, int from, int to) {
+    etcdserverpb::MemberUpdateRequest request;
+    request.set_id(setup(from).id.value());
+    request.add_peerurls(peer_url(name_of(to), uses_tls()));
+    const auto done = std::make_shared<bool>(false);
+    for (int left = 20; left > 0 && !*done; --left) {
+      clients_.ask(member(at)->connection(), "/etcdserverpb.Cluster/MemberUpdate", request,
+                   [done](Fate fate, auto&&...) { *done |= fate == Fate::kDone; });
+      world_.run_for(1s);
+    }
+    EXPECT_TRUE(*done);
+  }
+  // Returns whether the member knows a leader at any moment of the next 20 seconds.
+  bool ever_has_leader(int host) {
+    return world_.run_until(
+        [&] { return member(host) && member(host)->backend().leader() != kNoNode; }, 20s);
   }
   void start_forced(int host) {
     setup(host).forces_new_cluster = true;
@@ -458,6 +484,114 @@ TEST(SecondCluster, TheFlagActsAgainOnlyAfterAStartWithoutIt) {
   }
   hosts.start_forced(1);
   EXPECT_TRUE(hosts.writes(1));
+}
+
+// ---- Copies and moves
+
+TEST(CopyOfAMember, NeverTakesPartEvenIfTheOriginalIsDown) {
+  for (std::uint64_t seed = 1; seed <= 4; ++seed) {
+    SCOPED_TRACE(seed);
+    Hosts hosts{seed};
+    hosts.found({1, 2, 3});
+    hosts.copy(1, 4);
+    hosts.start(4);
+    EXPECT_FALSE(hosts.ever_has_leader(4));
+    hosts.power_off(1);
+    hosts.power_off(2);
+    EXPECT_FALSE(hosts.ever_has_leader(4));
+    hosts.start(1);
+    EXPECT_TRUE(hosts.writes(1));
+    EXPECT_FALSE(hosts.ever_has_leader(4));
+  }
+}
+
+TEST(CopyOfAMember, BecomesAnIndependentClusterWithTheForceFlagAndCanGrow) {
+  Hosts hosts;
+  hosts.found({1, 2, 3});
+  hosts.copy(1, 4);
+  hosts.start_forced(4);
+  ASSERT_TRUE(hosts.writes(4));
+  hosts.grow(4, {5});
+  hosts.power_off(1);
+  hosts.world().run_for(20s);
+  hosts.start(1);
+  EXPECT_TRUE(hosts.writes(1) && hosts.writes(2) && hosts.writes(3) && hosts.writes(5));
+  EXPECT_EQ(hosts.voters(1), 3U);
+  EXPECT_EQ(hosts.voters(4), 2U);
+}
+
+TEST(CopyOfAMember, StaysOutAfterItsForceFlagWasRefused) {
+  Hosts hosts;
+  hosts.found({1, 2, 3});
+  hosts.power_off(1);
+  hosts.copy(1, 4);
+  hosts.start_forced(4);
+  ASSERT_TRUE(hosts.stops(4));
+  EXPECT_THAT(hosts.error(4), HasSubstr("To make an independent cluster"));
+  EXPECT_FALSE(hosts.ever_has_leader(4));
+  hosts.start(1);
+  EXPECT_TRUE(hosts.writes(1));
+}
+
+// The member and its only running peer must form a quorum, although one of them lacks the update.
+TEST(MovedMember, RejoinsIfItOrItsPeerHasMissedTheUpdate) {
+  for (const int absent : {1, 2}) {
+    SCOPED_TRACE(absent);
+    Hosts hosts;
+    hosts.found({1, 2, 3});
+    hosts.power_off(absent);
+    hosts.update_url(3, 1, 4);
+    for (const int host : {1, 2, 3}) {
+      hosts.power_off(host);
+    }
+    hosts.copy(1, 4);
+    hosts.start(4);
+    hosts.start(2);
+    EXPECT_TRUE(hosts.writes(4) && hosts.writes(2));
+  }
+}
+
+TEST(MovedMember, ItsOldHostStaysOutIfItOrAPeerHasMissedTheUpdate) {
+  for (const int absent : {1, 2}) {
+    SCOPED_TRACE(absent);
+    Hosts hosts;
+    hosts.found({1, 2, 3});
+    hosts.power_off(absent);
+    hosts.update_url(3, 1, 4);
+    hosts.power_off(1);
+    hosts.power_off(3);
+    hosts.start(1);
+    if (absent == 2) {  // otherwise, it still runs, and remembers the old address
+      hosts.start(2);
+    }
+    hosts.world().run_for(2s);
+    EXPECT_FALSE(hosts.ever_has_leader(1));
+  }
+}
+
+TEST(StaleFlags, StopNoMemberEvenIfAllOfThemRestart) {
+  Hosts hosts;
+  hosts.found({4, 5});
+  hosts.found({1, 2, 3});
+  for (const int host : {1, 2, 3}) {
+    hosts.setup(host).stale_members = hosts.setup(4).members;
+    hosts.power_off(host);
+  }
+  for (const int host : {1, 2, 3}) {
+    hosts.start(host);
+  }
+  EXPECT_TRUE(hosts.writes(1) && hosts.writes(2) && hosts.writes(3));
+}
+
+TEST(StaleFlags, DoNotHideThatTheOtherHostsRunAnotherCluster) {
+  Hosts hosts;
+  hosts.found({1, 2, 3});
+  hosts.power_off(1);
+  hosts.found({2, 3});
+  hosts.setup(1).stale_members = Members{};
+  hosts.start(1);
+  EXPECT_FALSE(hosts.ever_serves(1));
+  EXPECT_THAT(hosts.error(1), HasSubstr("holds a member of cluster"));
 }
 
 }  // namespace

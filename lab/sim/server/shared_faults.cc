@@ -81,10 +81,10 @@ void SharedFaults::add_disk_faults_to(simenv::Faults& faults) {
 
 // Spares one machine in half of the cases.
 void SharedFaults::spread(Fault& fault, const Strike& strike) {
-  const std::size_t spared = fault.random.below(2 * world_.machines().size());
-  for (const auto& machine : world_.machines()) {
+  const std::size_t spared = fault.random.below(2 * machines_.size());
+  for (Machine* machine : machines_) {
     if (machine->index() != spared) {
-      fault.victim = machine.get();
+      fault.victim = machine;
       const Duration length = fault.length + fault.random.between(Duration{0}, kMaxSkew);
       after(fault.random.between(Duration{0}, kMaxSkew),
             [strike, length, &machine = *machine] { strike(machine, length); });

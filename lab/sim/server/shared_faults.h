@@ -18,7 +18,9 @@ namespace quorate::storesim {
 
 class SharedFaults {
  public:
-  SharedFaults(simenv::World& world, Shared& shared) : world_(world), shared_(shared) {}
+  // The faults hit `machines`. All arguments must outlive this object.
+  SharedFaults(simenv::World& world, Shared& shared, const std::vector<simenv::Machine*>& machines)
+      : world_(world), shared_(shared), machines_(machines) {}
 
   void add_faults_to(simenv::Faults& faults);
   // Returns whether all of these faults have passed.
@@ -50,6 +52,7 @@ class SharedFaults {
 
   simenv::World& world_;
   Shared& shared_;
+  const std::vector<simenv::Machine*>& machines_;
   std::size_t active_ = 0;  // the number of steps that after() has not run yet
   bool had_long_errors_ = false;
   bool had_missing_volumes_ = false;

@@ -166,6 +166,7 @@ server::ServeOptions flags_of(const MemberSetup& setup) {
   flags.election_timeout = std::chrono::milliseconds{250};
   flags.listen_peer_urls = {peer_url(setup.machine, setup.uses_tls)};
   flags.initial_advertise_peer_urls = flags.listen_peer_urls;
+  flags.given["initial-advertise-peer-urls"] = flags.listen_peer_urls.front();
   for (const Location& member : setup.members.all()) {
     const std::string& name = member.address.host;
     flags.initial_cluster +=
@@ -317,6 +318,10 @@ Result<void> SimulatedServer::start_member() {
   if (!setup_.joins && !setup_.self_heals) {
     config->self = setup_.id;
     config->members = setup_.members;
+  }
+  if (setup_.stale_members && !config->is_first_start) {
+    config->members = *setup_.stale_members;
+    config->advertised = {{"former-" + setup_.machine, kPeerPort}};
   }
   if (setup_.uses_tls) {
     config->peer_tls = simenv::tls_credentials();

@@ -121,6 +121,8 @@ struct MemberSetup {
   bool self_heals = false;  // the member chooses its id itself
   bool checks_keys_at_start = false;
   bool forces_new_cluster = false;
+  // After its first start, the member advertises a wrong URL, and --initial-cluster names these.
+  std::optional<Members> stale_members = {};
   bool draws_settings = false;  // each process of the member has other ones (draw_limits.h)
   std::optional<std::uint64_t> quota_bytes = 0;  // see ServeOptions
   std::uint64_t index_share = UINT64_MAX;        // see ServeOptions

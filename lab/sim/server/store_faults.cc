@@ -79,8 +79,9 @@ bool StoreFaults::is_healthy(const simenv::Machine& machine) const {
   if (member == nullptr) {
     return shared_.have_left.contains(machine.name());
   }
-  const auto values = member->backend().stats().values();
-  return values.store_health == server::StoreHealth::kIntact && !values.store_is_under_repair;
+  const server::StoreCondition store = member->backend().store_condition();
+  return store.files == server::StoreCondition::Files::kReadable && !store.is_outvoted() &&
+         !store.is_rebuilding;
 }
 
 void StoreFaults::heal() {
