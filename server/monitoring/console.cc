@@ -151,9 +151,6 @@ void describe_repairs(quoratepb::MemberReport& report, const ServerStats::Values
 }
 
 void add_member_problems(OverviewResponse& overview) {
-  if (overview.leader() == kNoNode.value()) {
-    add_problem(overview, Problem::NO_LEADER);
-  }
   for (const quoratepb::MemberOverview& each : overview.members()) {
     const std::uint64_t id = each.member().id();
     if (!each.has_report()) {
@@ -173,7 +170,28 @@ void add_member_problems(OverviewResponse& overview) {
       add_problem(overview, Problem::MEMORY_LOW, id);
     }
   }
+}
+
+// Adds the problem of a missing leader, and sorts all problems. During an outage, it removes those
+// whose remedy needs a quorum.
+void add_leader_problem(OverviewResponse& overview) {
+  for (const quoratepb::MemberOverview& each : overview.members()) {
+    if (!each.member().islearner()) {
+      overview.set_voters(overview.voters() + 1);
+      overview.set_answering_voters(overview.answering_voters() + (each.has_report() ? 1 : 0));
+    }
+  }
   auto& problems = *overview.mutable_problems();
+  if (overview.leader() == kNoNode.value() && 2 * overview.answering_voters() > overview.voters()) {
+    add_problem(overview, Problem::NO_LEADER);
+  } else if (overview.leader() == kNoNode.value()) {
+    const auto needs_quorum = [](const Problem& each) {
+      return each.kind() == Problem::CORRUPT || each.kind() == Problem::NOSPACE ||
+             each.kind() == Problem::QUOTA_NEARLY_USED || each.kind() == Problem::MEMORY_LOW;
+    };
+    problems.erase(std::remove_if(problems.begin(), problems.end(), needs_quorum), problems.end());
+    add_problem(overview, Problem::NO_QUORUM);
+  }
   std::stable_sort(problems.begin(), problems.end(),
                    [](const Problem& a, const Problem& b) { return a.kind() < b.kind(); });
 }
@@ -382,9 +400,11 @@ void Console::overview(rpc::Call& call, std::uint32_t max_age,
     return;
   }
   if (!context_.backend.has_caught_up() && context_.backend.leader() == kNoNode) {
-    answer(rpc::Status{rpc::Code::kUnavailable,
-                       "this member has not caught up since its start, and has no leader; start "
-                       "the other members, or use one of them"});
+    answer(
+        rpc::Status{rpc::Code::kUnavailable,
+                    "the cluster is probably down: this member has had no leader since its start. "
+                    "Start the other members, or use one of them. If a majority is lost, see "
+                    "\"Quorum loss\" in the troubleshooting guide"});
     return;
   }
   const auto identity = identify(context_, call, answer);
@@ -436,6 +456,7 @@ void Console::collect_reports(const std::shared_ptr<PendingOverview>& pending) {
     response.set_term(backend.term().value());
     *response.mutable_leader_changes() = backend.stats().leaders().explained(loop_.now());
     add_member_problems(response);
+    add_leader_problem(response);
     pending->answer.send_when_permitted(response);
   };
   // Counts one extra report, which the count_report() after the loop subtracts. So the client gets

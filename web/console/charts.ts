@@ -160,14 +160,15 @@ function laneOf(id: string, uptime: number | undefined, seconds: number) {
     to < seconds &&
     svg("line", { class: look, x1: percent(from), x2: percent(to), y1: 11, y2: 11 });
   const changes = overview.leader_changes ?? [];
-  const terms = changes.map(({ term, leader, age }, index) => ({
-    term: Number(term),
-    leads: leader === id,
-    from: age ?? 0,
-    to: changes[index + 1]?.age ?? 0,
-  }));
-  const lastLed = terms.findLast(({ leads }) => leads)?.to ?? seconds;
   const lastAnswer = overviewTime - (lastAnswers.get(id) ?? 0);
+  const terms = changes.map(({ term, leader, age: from = 0 }, index) => {
+    // A leader without a successor has led until its last answer.
+    const hasFailed = leader === id && overview.leader !== id;
+    const to =
+      index + 1 < changes.length ? (changes[index + 1].age ?? 0) : hasFailed ? Math.min(lastAnswer, from) : 0;
+    return { term: Number(term), leads: leader === id, from, to };
+  });
+  const lastLed = terms.findLast(({ leads }) => leads)?.to ?? seconds;
   const silentFor = uptime === undefined ? Math.min(lastAnswer, lastLed) : 0;
   return svg(
     "svg",

@@ -40,6 +40,8 @@ interface Overview {
   cluster_version: string;
   members?: { member: Member; report?: Report }[];
   problems?: Problem[];
+  voters?: number;
+  answering_voters?: number;
   leader_changes?: LeaderChange[];
   revision: string;
   compacted?: string;
@@ -62,6 +64,7 @@ const names = new Map<string, string>();
 let needsAllSamples = true;
 
 export const members = () => overview.members ?? [];
+export const isDown = () => overview.problems?.[0]?.kind === "NO_QUORUM";
 export const nameOf = (id: string) => names.get(id) ?? hexOf(id);
 
 // Requests the overview, with the samples that the page does not have yet.

@@ -2,7 +2,16 @@
 import { classOfTerm, html, say } from "../common/page";
 import * as actions from "./actions";
 import { charts, lanes } from "./charts";
-import { type Member, members, nameOf, overview, overviewTime, type Problem, type Report } from "./cluster";
+import {
+  isDown,
+  type Member,
+  members,
+  nameOf,
+  overview,
+  overviewTime,
+  type Problem,
+  type Report,
+} from "./cluster";
 import { formatBytes, formatDuration, formatKeyCount, formatNumber, formatTime, hexOf } from "./format";
 import { button, note, table, type View } from "./view";
 
@@ -10,9 +19,19 @@ import { button, note, table, type View } from "./view";
 function describeProblem({ kind, member }: Problem): [string, string] {
   const name = nameOf(member ?? "0");
   const texts: Record<string, [string, string]> = {
+    NO_QUORUM: [
+      say("There is no quorum, so reads and writes fail.", "没有达到法定人数，读写都会失败。"),
+      say(
+        "Start or reconnect the missing voters. If their data is lost, follow “Quorum loss” in the troubleshooting guide.",
+        "请启动缺席的投票成员，或恢复与它们的连接。如果它们的数据已丢失，请按照故障排查指南中的“Quorum loss”一节操作。",
+      ),
+    ],
     NO_LEADER: [
       say("There is no leader, so writes fail.", "没有领导者，写入会失败。"),
-      say("Start or reconnect a majority of the voters.", "请启动多数投票成员，或恢复它们之间的连接。"),
+      say(
+        "If this lasts, check the logs of the voters, and the network between them.",
+        "如果持续如此，请检查各投票成员的日志，以及它们之间的网络。",
+      ),
     ],
     CORRUPT: [
       say(
@@ -43,14 +62,17 @@ function describeProblem({ kind, member }: Problem): [string, string] {
     ],
     NOT_STARTED: [
       say(`${name} was added, but has not started.`, `${name} 已添加，但还没有启动。`),
-      say("Start it, or remove it.", "请启动它，或把它移除。"),
+      isDown() ? say("Start it.", "请启动它。") : say("Start it, or remove it.", "请启动它，或把它移除。"),
     ],
     UNREACHABLE: [
       say(`${name} does not answer.`, `${name} 没有响应。`),
-      say(
-        "Check its process and its network. If it has lost its data, remove it and add a new member.",
-        "请检查它的进程和网络。如果它的数据已丢失，请移除它并添加新成员。",
-      ),
+      say("Check its process and its network.", "请检查它的进程和网络。") +
+        (isDown()
+          ? ""
+          : say(
+              " If it has lost its data, remove it and add a new member.",
+              "如果它的数据已丢失，请移除它并添加新成员。",
+            )),
     ],
     DISK_FULL: [
       say(`The disk of ${name} is full.`, `${name} 的磁盘已满。`),
@@ -86,6 +108,22 @@ function describeProblem({ kind, member }: Problem): [string, string] {
   return texts[kind];
 }
 
+// All actions need a quorum.
+const mayAdminister = () => overview.is_administrator && !isDown();
+
+function headline() {
+  const { voters, answering_voters: answering = 0, problems } = overview;
+  if (isDown()) {
+    return say(
+      `The cluster is down: ${answering} of ${voters} voters ${answering === 1 ? "answers" : "answer"}.`,
+      `集群已停止服务：${voters} 个投票成员中只有 ${answering} 个有响应。`,
+    );
+  }
+  return problems
+    ? say("The cluster needs attention. ", "集群有问题需要处理。")
+    : say("The cluster is healthy. ", "集群运行正常。");
+}
+
 function health() {
   const problems = overview.problems ?? [];
   const leader = overview.leader && nameOf(overview.leader);
@@ -109,9 +147,7 @@ function health() {
     html(
       "h1",
       {},
-      problems.length > 0
-        ? say("The cluster needs attention. ", "集群有问题需要处理。")
-        : say("The cluster is healthy. ", "集群运行正常。"),
+      headline(),
       leader &&
         say(
           `${leader} leads term\u00a0${overview.term}.`,
@@ -168,7 +204,7 @@ function memberRow({ member, report }: { member: Member; report?: Report }) {
     cell(lag && formatNumber(lag)),
     cell(report && `${report.version} (etcd ${report.etcd_version})`),
     cell(report && formatDuration(report.uptime ?? 0)),
-    overview.is_administrator && memberActions(member, report),
+    mayAdminister() && memberActions(member, report),
   );
 }
 
@@ -177,7 +213,6 @@ function memberSection() {
     "Member,Role,Term,Applied,Lag,Version,Uptime",
     "成员,角色,任期,已应用,落后,版本,运行时间",
   );
-  const mayAdminister = overview.is_administrator;
   return html(
     "section",
     {},
@@ -185,13 +220,13 @@ function memberSection() {
       "div",
       { class: "heading" },
       html("h2", {}, say("Members", "成员")),
-      mayAdminister && button(say("Add a member", "添加成员"), actions.addMember, "", ""),
-      mayAdminister && button(say("Compact", "压缩历史"), actions.compact, "", ""),
-      mayAdminister && button(say("Defragment", "整理碎片"), actions.defragment, "", ""),
+      mayAdminister() && button(say("Add a member", "添加成员"), actions.addMember, "", ""),
+      mayAdminister() && button(say("Compact", "压缩历史"), actions.compact, "", ""),
+      mayAdminister() && button(say("Defragment", "整理碎片"), actions.defragment, "", ""),
     ),
     table(
       "members",
-      [...headings.split(","), ...(mayAdminister ? [say("Actions", "操作")] : [])],
+      [...headings.split(","), ...(mayAdminister() ? [say("Actions", "操作")] : [])],
       members().map(memberRow),
     ),
   );

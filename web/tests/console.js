@@ -376,8 +376,13 @@ await test("the overview explains a crash of the leader, and works without a maj
   await checkAccessibility(page);
   await screenshot(page, "console-crash");
   await plain.kill(third);
-  await see(page, ".problems", "There is no leader, so writes fail. Start or reconnect a majority");
-  assert.match(await plain.run(QUORATE, "top"), /There is no leader.*does not answer.*was lost/s);
+  await see(page, "h1", "The cluster is down: 1 of 3 voters answers.");
+  assert.doesNotMatch(await page.locator("main").innerText(), /remove|Add a member/i);
+  await screenshot(page, "console-down");
+  assert.match(
+    await plain.run(QUORATE, "top"),
+    /is down: 1 of 3 voters.*Quorum\s+loss.*does not answer.*was lost/s,
+  );
   await plain.kill(member);
   await see(page, ".failures", "does not answer. Open the console of another member.");
 });

@@ -82,11 +82,20 @@ std::string member_name(const OverviewResponse& overview, std::uint64_t id) {
   return hex_of_number(id);
 }
 
+bool is_down(const OverviewResponse& overview) {
+  return !overview.problems().empty() && overview.problems(0).kind() == Problem::NO_QUORUM;
+}
+
 // Returns a text that describes the problem and its remedy.
-std::string problem_text(Problem::Kind kind, const std::string& member) {
-  switch (kind) {
+std::string problem_text(const OverviewResponse& overview, const Problem& problem) {
+  const std::string member = member_name(overview, problem.member());
+  switch (problem.kind()) {
+    case Problem::NO_QUORUM:
+      return "There is no quorum, so reads and writes fail. Start or reconnect the missing voters. "
+             "If their data is lost, follow \"Quorum loss\" in the troubleshooting guide.";
     case Problem::NO_LEADER:
-      return "There is no leader, so writes fail. Start or reconnect a majority of the voters.";
+      return "There is no leader, so writes fail. If this lasts, check the logs of the voters, and "
+             "the network between them.";
     case Problem::CORRUPT:
       return fmt::format(
           "The alarm CORRUPT blocks all keys: the keys of {} differ from the leader's. Compare "
@@ -102,7 +111,8 @@ std::string problem_text(Problem::Kind kind, const std::string& member) {
              "prefixes. Run `quorate ctl compaction`, enlarge the disks, or raise "
              "--quota-backend-bytes if it is set.";
     case Problem::NOT_STARTED:
-      return fmt::format("{} was added, but has not started. Start it, or remove it.", member);
+      return fmt::format("{} was added, but has not started. Start it{}.", member,
+                         is_down(overview) ? "" : ", or remove it");
     case Problem::UNREACHABLE:
       return fmt::format("{} does not answer. Check its process and its network.", member);
     case Problem::DISK_FULL:
@@ -168,7 +178,10 @@ void add_paragraph(Screen& screen, const std::string& text, Emphasis emphasis, s
 void add_health(Screen& screen, const OverviewResponse& overview, std::size_t width) {
   std::string title =
       overview.problems().empty() ? "The cluster is healthy." : "The cluster needs attention.";
-  if (overview.leader() != 0) {
+  if (is_down(overview)) {
+    title = fmt::format("The cluster is down: {} of {} voters {}.", overview.answering_voters(),
+                        overview.voters(), overview.answering_voters() == 1 ? "answers" : "answer");
+  } else if (overview.leader() != 0) {
     title += fmt::format(" {} leads term {}.", member_name(overview, overview.leader()),
                          overview.term());
   }
@@ -181,8 +194,7 @@ void add_health(Screen& screen, const OverviewResponse& overview, std::size_t wi
                    printable(overview.cluster_version())),
        Emphasis::kFaint});
   for (const Problem& problem : overview.problems()) {
-    const std::string text = problem_text(problem.kind(), member_name(overview, problem.member()));
-    add_paragraph(screen, text, Emphasis::kRed, width);
+    add_paragraph(screen, problem_text(overview, problem), Emphasis::kRed, width);
   }
 }
 
