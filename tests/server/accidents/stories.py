@@ -14,7 +14,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from harness import background, encoded, output_of, until
+from harness import background, encoded, output_of, run, until
 from hosts import MARK
 from observer import ask
 
@@ -316,6 +316,37 @@ def two_damaged_stores(hosts):
         hosts.keep_only(leader)
 
 
+@accident("A bit flips in the only member's store", commands=6)
+def damaged_store_of_the_only_member(hosts):
+    """An old value is damaged on the disk of the only member, whose log no longer has it. The operator has no backup, but can
+    write some keys again."""
+    member, snapshot = hosts.a, hosts.cluster.folder / "snapshot"
+    hosts.prepare(1)
+    member.etcdctl("snapshot", "save", snapshot)  # after a restore, the log lacks the keys, like that of an old member
+    hosts.kill(member)
+    hosts.delete_data(member)
+    output_of(*member.restore_command(snapshot))
+    snapshot.unlink()
+    hosts.start(member)
+    until(lambda: ask(member, "maintenance/defragment"), "the member serves")
+    hosts.observe()
+    flip_a_bit(member.data, MARK)
+    if hosts.needs_a_person():
+        lost = ["data/marked"]
+        if not member.is_etcd:
+            hosts.stop(member)
+            hosts.note("`snapshot extract --skip-damaged`")
+            report = run(member.program, "snapshot", "extract", member.data, snapshot, "--skip-damaged").stderr
+            lost = re.findall(r'missing: the key "(.*)"', report)
+            hosts.delete_data(member)
+            hosts.note("`snapshot restore`")
+            output_of(*member.restore_command(snapshot))
+            hosts.start(member)
+        hosts.note("write the damaged keys again")
+        for key in lost:
+            hosts.observer.store(key.removeprefix("data/"), hosts.observer.data[key])
+
+
 @accident("A bit flips in the leader's memory", commands=13)
 def flipped_bit_in_memory(hosts):
     """While one follower is down, a value changes in the leader's memory, so that the leader decides a transaction
@@ -501,6 +532,28 @@ def needless_force_flag(hosts):
         hosts.replace(leader, third)
 
 
+@accident("A test system is made from a copy of a member")
+def forced_copy(hosts):
+    """A follower's directory is copied to a fourth host, and started there with its own URLs and `--force-new-cluster`. The
+    follower is down for 10 s, while the copy restarts and a test deletes all keys on it."""
+    _, follower, _ = hosts.found()
+    copy = hosts.d
+    hosts.stop(follower)
+    shutil.copytree(follower.data, copy.data)
+    hosts.start(follower)
+    until(lambda: ask(follower, "/health") is not None, "the follower has returned")
+    copy.initial_members = [copy]
+    hosts.set_flag(copy, "--force-new-cluster")
+    hosts.start(copy)
+    hosts.wait(8)
+    hosts.stop(follower)
+    hosts.restart(copy)
+    for _ in range(5):
+        hosts.wait(2)
+        ask(copy, "kv/deleterange", key=encoded("data/"), range_end=encoded("data0"))
+    hosts.start(follower)
+
+
 @accident("A script restores only `member/`")
 def restore_swaps_the_member_folder(hosts):
     """A client deletes keys by mistake. A script stops all members, restores a backup into new directories, and swaps
@@ -602,6 +655,26 @@ def removed_member_returns(hosts):
     hosts.restart(follower)
     if hosts.needs_a_person():
         hosts.replace(follower)
+
+
+@accident("Another cluster gets an old member's address")
+def reused_host(hosts):
+    """The cluster has moved from the hosts a and b to c and d, whose `--initial-cluster` still names the old ones. Another
+    cluster starts on a and b. Then c and d restart."""
+    old, new = [hosts.a, hosts.b], [hosts.c, hosts.d]
+    hosts.prepare(2, NO_INITIAL_CHECK)
+    hosts.grow(*new)
+    for member in old:
+        hosts.remove(member)
+        hosts.kill(member)
+        hosts.members.remove(member)
+        hosts.delete_data(member)
+        hosts.set_flag(member, "--initial-cluster-token=another")
+    hosts.observe()
+    hosts.start(*old)
+    until(lambda: ask(hosts.a, "/health") is not None, "the other cluster runs")
+    hosts.kill(*new)
+    hosts.start(*new)
 
 
 @accident("A private key becomes readable")
