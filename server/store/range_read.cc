@@ -195,6 +195,28 @@ std::shared_ptr<RangeReader> RangeReader::pinned(std::shared_ptr<const IndexPin>
   return std::make_shared<RangeReader>(std::move(reader));
 }
 
+void RangeReader::unpin() {
+  QUORATE_ASSERT(is_in_key_order(request_) && !filters(request_));
+  if (unread_pairs() > 0) {
+    if (std::exchange(has_found_all_, false)) {
+      known_count_ = count();  // so that the keys beyond the limit are counted only once
+    }
+    from_ = found_[next_].key->key();
+    wanted_keys_ += unread_pairs();
+    count_ = static_cast<std::int64_t>(max_candidates(request_) - wanted_keys_);
+    more_ = false;
+  }
+  found_.clear();
+  next_ = unread_bytes_ = 0;
+  index_ = nullptr;
+  pin_.reset();
+}
+
+void RangeReader::repin(std::shared_ptr<const IndexPin> pin) {
+  index_ = pin->index.get();
+  pin_ = std::move(pin);
+}
+
 // Subtracts the cost of reading the found keys from the budget, or returns false if it is too high.
 bool RangeReader::charge(ReadBudget& budget) const {
   if (found_.size() > budget.values) {

@@ -84,6 +84,13 @@ class RangeReader {
   [[nodiscard]] std::size_t unread_pairs() const { return found_.size() - next_; }
   [[nodiscard]] std::size_t unread_bytes() const { return unread_bytes_; }
 
+  // Lets compactions free the index while the reader pauses. find() will find the unread pairs
+  // again. Requires: the response is in ascending order of keys, and has no filters.
+  void unpin();
+  // Continues after unpin(). Requires: revision() was readable when the pin was taken.
+  void repin(std::shared_ptr<const IndexPin> pin);
+  [[nodiscard]] std::int64_t revision() const { return next_change_.main - 1; }
+
   // These functions return the fields of RangeResponse. Requires: has_found_all().
   [[nodiscard]] bool more() const { return more_; }
   [[nodiscard]] std::int64_t count() const { return known_count_.value_or(count_); }
