@@ -15,6 +15,9 @@ namespace {
 
 // Time after which a read is repeated if the member was too busy.
 constexpr Duration kBusyRetryInterval = std::chrono::milliseconds{10};
+// Observers fall behind after this many values in one turn of the event loop. The port counts the
+// memory of their messages only after this turn.
+constexpr std::size_t kMaxValuesPerTurn = 20'000;
 
 rpc::Status may_read_queue(const kv::Store& store, const ClientIdentity& identity,
                            const std::string& prefix) {
@@ -134,14 +137,14 @@ void LockQueues::wait_for_key(WaitNumber number, Wait& wait, std::string_view ke
 // ---- Observing
 
 LockQueues::WaitNumber LockQueues::observe(std::string prefix, ClientIdentity identity,
-                                           OnValue on_value, EndCallback end) {
+                                           rpc::Reply reply, OnValue on_value) {
   loop_.assert_on_loop();
   const WaitNumber number = ++last_;
   Observer& observer = observers_[number];
   observer.prefix = std::move(prefix);
   observer.identity = std::move(identity);
   observer.on_value = std::move(on_value);
-  observer.end = std::move(end);
+  observer.reply = std::move(reply);
   ++count_;
   // A read of an outdated state could return a former holder of the lock.
   read_first_key(number, Freshness::kLinearizable);
@@ -163,6 +166,17 @@ void LockQueues::set_first_key(WaitNumber number, Observer& observer,
   if (observer.first) {
     affected_.add(range_of(*observer.first), number);
   }
+}
+
+// Stops the events of the observer, which reads its queue again when its client has room.
+void LockQueues::fall_behind(WaitNumber number) {
+  Observer& observer = observers_.at(number);
+  set_first_key(number, observer, std::nullopt);
+  observer.reply.when_room([this, number] {
+    if (observers_.contains(number)) {
+      read_first_key(number, Freshness::kLocal);
+    }
+  });
 }
 
 void LockQueues::read_first_key(WaitNumber number, Freshness freshness) {
@@ -189,9 +203,9 @@ void LockQueues::on_first_key(WaitNumber number, const QueueEnd& first) {
   }
   Observer& observer = at->second;
   if (!first.status.ok()) {
-    const EndCallback end = std::move(observer.end);
+    const rpc::Reply reply = observer.reply;
     forget(number);
-    end(first.status);
+    reply.finish(first.status);
     return;
   }
   set_first_key(number, observer, first.pair ? std::string{first.pair->key.text()} : std::string{});
@@ -257,9 +271,12 @@ void LockQueues::on_event(WaitNumber number, const kv::ChangeEvent& event, std::
     return;
   }
   Observer& observer = at->second;
-  if (is_gone) {
-    read_first_key(number, Freshness::kLocal);
+  if (is_gone || values_in_turn_ >= kMaxValuesPerTurn || !observer.reply.has_room()) {
+    fall_behind(number);
     return;
+  }
+  if (values_in_turn_++ == 0) {
+    loop_.post([this] { values_in_turn_ = 0; });
   }
   set_first_key(number, observer, std::string{event.kv.key.text()});
   if (!report(observer, event.kv, revision)) {

@@ -21,6 +21,7 @@
 #include "env/executor.h"
 #include "server/auth/credentials.h"
 #include "server/cluster/backend.h"
+#include "server/grpc/async_reply.h"
 #include "server/grpc/status.h"
 #include "server/store/apply_listener.h"
 #include "server/store/key_value.h"
@@ -35,8 +36,6 @@ class LockQueues {
   // Receives a new value of the queue's first key, and the store's revision. Returns false to stop
   // observing.
   using OnValue = std::function<bool(const kv::KeyValue& first, std::int64_t revision)>;
-  // Receives the error that has ended the observation.
-  using EndCallback = std::function<void(const rpc::Status& why)>;
 
   // Requires: `loop` and `backend` outlive this object.
   LockQueues(env::Executor& loop, Backend& backend);
@@ -50,9 +49,10 @@ class LockQueues {
   // deleted.
   WaitNumber wait(std::string prefix, std::int64_t before, OnFirst on_first);
   // Observes the queue: reports each new value of its first key, also when another key becomes the
-  // first. Ends when `identity` may no longer read the queue.
-  WaitNumber observe(std::string prefix, ClientIdentity identity, OnValue on_value,
-                     EndCallback end);
+  // first. An observer that falls behind skips to the newest value. Ends the call when `identity`
+  // may no longer read the queue.
+  WaitNumber observe(std::string prefix, ClientIdentity identity, rpc::Reply reply,
+                     OnValue on_value);
   // Ends a wait or an observation. Its callbacks are not called any more.
   void forget(WaitNumber number);
   // Reads the store like Backend::read(). If the member is too busy, repeats the read after a
@@ -69,9 +69,10 @@ class LockQueues {
   struct Observer {
     std::string prefix;
     ClientIdentity identity;
+    rpc::Reply reply;
     OnValue on_value;
-    EndCallback end;
-    // The first key, or an empty string if the queue is empty. nullopt while it is being read.
+    // The first key, or an empty string if the queue is empty. nullopt while the observer is
+    // behind.
     std::optional<std::string> first;
     std::int64_t reported_revision = 0;  // the mod revision of the last reported value
   };
@@ -86,6 +87,7 @@ class LockQueues {
   // Makes the client wait until `key` is deleted. If `key` is empty, the client waits for no key.
   void wait_for_key(WaitNumber number, Wait& wait, std::string_view key);
   void set_first_key(WaitNumber number, Observer& observer, std::optional<std::string> first);
+  void fall_behind(WaitNumber number);
   void read_first_key(WaitNumber number, Freshness freshness);
   void on_first_key(WaitNumber number, const QueueEnd& first);
   QueueEnd read_queue_end(kv::Store& store, const std::string& prefix, kv::SortOrder order,
@@ -101,7 +103,8 @@ class LockQueues {
   WaitNumber last_ = 0;
   std::map<WaitNumber, Wait> waits_;
   std::map<WaitNumber, Observer> observers_;
-  WatchTable affected_;  // finds the waits and observers that a changed key concerns
+  std::size_t values_in_turn_ = 0;  // how many values were reported in this turn of the loop
+  WatchTable affected_;             // finds the waits and observers that a changed key concerns
   std::vector<std::pair<Freshness, ContinuingStoreReader>> refused_;  // reads to repeat
   env::CallbackTimer next_read_;                                      // repeats refused reads
 };

@@ -196,7 +196,7 @@ class Observe final : public rpc::StreamHandler<election::LeaderRequest, electio
     }
     begin_long_wait(reply, request.name());
     number_ = queues_.observe(
-        queue_prefix(request.name()), std::move(identity),
+        queue_prefix(request.name()), std::move(identity), reply,
         [&context = context_, &shared = shared_, reply](const kv::KeyValue& first,
                                                         std::int64_t revision) {
           if (reply.over()) {
@@ -212,8 +212,7 @@ class Observe final : public rpc::StreamHandler<election::LeaderRequest, electio
           }
           reply.send(std::move(message), std::move(permit));
           return true;
-        },
-        [reply](const rpc::Status& why) { reply.finish(why); });
+        });
   }
 
  private:

@@ -29,6 +29,7 @@ class Pending {
     return call_.answered<v3electionpb::LeaderResponse>().status;
   }
   [[nodiscard]] bool counts_as_pending() const { return call_.counts_as_pending(); }
+  TestCall& call() { return call_; }
   void cancel() { handler_.reset(); }
   // Ends the call like a member that stops or has no leader. The handler is not notified.
   void end_here() {
@@ -448,6 +449,20 @@ TEST_F(LockServicesTest, AnObserverReceivesEveryProclamationOfTheLeader) {
   EXPECT_THAT(values_of(observer), testing::ElementsAre("a", "a2", "a3", "b", "b2"));
   EXPECT_TRUE(observer.waits());
   EXPECT_THAT(values_of(observe()), testing::ElementsAre("b2"));
+}
+
+TEST_F(LockServicesTest, AnObserverThatStopsReadingGetsOnlyTheNewestValue) {
+  const auto first = leader_of(campaign(1, "a"));
+  Pending slow = observe();
+  const Pending fast = observe();
+  slow.call().crowd();
+  for (const char* value : {"b", "c", "d"}) {
+    EXPECT_TRUE(proclaim(first, value).ok());
+  }
+  slow.call().leave_room();
+  EXPECT_TRUE(proclaim(first, "e").ok());
+  EXPECT_THAT(values_of(slow), testing::ElementsAre("a", "d", "e"));
+  EXPECT_THAT(values_of(fast), testing::ElementsAre("a", "b", "c", "d", "e"));
 }
 
 TEST_F(LockServicesTest, ObserversShareOneCopyOfAValue) {

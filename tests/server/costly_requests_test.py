@@ -4,7 +4,8 @@ One test sends the known costly requests. The nightly test mutates requests to a
 without a login, keeps the mutations that cost the most, and prints them.
 
 The member has large values, many keys, history and watches. A request is sent once, or as a burst of many calls whose
-client may not read the responses. After a burst of writes, the member is killed and replays its log.
+client may not read the responses. Many small writes can follow a burst, and keep its streams busy. After a burst of
+writes, the member is killed and replays its log.
 
 A request fails if the member crashes or exceeds one of the limits below. All times are CPU times of the member.
 """
@@ -65,6 +66,7 @@ class Request(NamedTuple):
     garbage: tuple = (0, b"", 0)  # the relative position in the encoded message, inserted bytes, and their repetitions
     calls: int = 1  # more than one: a burst, always as gRPC
     reads: bool = True  # whether the client of a burst reads its responses
+    writes: int = 0  # how often another connection then puts the key `a/1`, while the calls of the burst are open
 
 
 # ---- Encoding
@@ -158,7 +160,8 @@ def mutated(request):
     if choice < 0.3 and request.method == "KV.Txn" and repr(request).count("request_txn") < 60:
         return request._replace(fields=nested(request.fields, random_size(8)))
     if choice > 0.9:
-        return request._replace(calls=random.choice([1, random_size(9000), 9000]), reads=random.random() < 0.5)
+        return request._replace(calls=random.choice([1, random_size(9000), 9000]), reads=random.random() < 0.5,
+                                writes=random.choice([0, random_size(1900), 1900]))
     return request._replace(fields=mutated_fields(method.request.DESCRIPTOR, request.fields))
 
 
@@ -216,6 +219,7 @@ def known_requests():
     yield Request("KV.DeleteRange", "grpc", [*ALL_KEYS, PREVIOUS]), "OK"
     yield Request("KV.Put", "grpc", [LARGE_KEY, IGNORE_VALUE, PREVIOUS], calls=500, reads=False), ""
     yield watches(1000, LARGE_KEY, Field("start_revision", 1))._replace(calls=2, reads=False), ""
+    yield Request("Election.Observe", "grpc", [Field("name", (b"a", 1))], calls=9000, writes=1900), ""
 
 
 def slow_requests():
@@ -242,6 +246,8 @@ def slow_requests():
         yield Request(method, "grpc", fields)
         for reads in (True, False):
             yield Request(method, "grpc", fields, calls=9000, reads=reads)
+            if METHODS[method].answers_many:
+                yield Request(method, "grpc", fields, calls=9000, reads=reads, writes=1900)
     yield Request("KV.Txn", "json", operations("request_range", 23, LARGE_KEY))
     yield Request("KV.Txn", "json", operations("request_range", 7, *SMALL_KEYS))
 
@@ -369,8 +375,14 @@ class Target:
             return repr(error)
 
     def send_burst(self, request):
+        put = Request("KV.Put", "grpc", [Field("key", (b"a/1", 1)), Field("value", (b"#", 1))], calls=request.writes)
+        if request.writes:
+            self.send(put, Encoder(put).messages())  # the streams begin with a small value, so that none of them is closed
         with contextlib.closing(Burst(self.member.client_port, self.token if request.logs_in else "", request)):
             self.wait_until_idle()
+            if request.writes:
+                with contextlib.closing(Burst(self.member.client_port, self.token, put, "127.0.0.4")):
+                    self.wait_until_idle()
         return "burst"
 
     def wait_until_idle(self):
