@@ -24,12 +24,12 @@ void limit_requests(const MemoryShares& shares, ServeOptions& options) {
 }
 
 void limit_responses(std::uint64_t budget, const MemoryShares& shares, ServeOptions& options) {
-  // A response may exceed the share of the clients, so that a list is refused only if it would
-  // endanger the member.
+  // A response may also use what the index leaves of its share, so that a list is refused only if
+  // it would endanger the member. The connections always keep a quarter of the clients' share.
   const std::size_t largest = budget / 2;
   if (!options.given.contains("max-response-bytes")) {
     lower_to(options.max_answer_bytes, largest);
-    options.responses.memory_with_index = shares.index + shares.clients;
+    options.responses.memory_with_index = shares.index + shares.clients / 4 * 3;
   }
   if (!options.given.contains("max-json-response-bytes")) {
     constexpr std::size_t kJsonGrowth = 8;  // the conversion needs up to seven times the size
@@ -73,11 +73,9 @@ MemoryShares divide_memory(std::uint64_t budget) {
                       .events = share_of(budget, 32, 128),
                       .recent_values = share_of(budget, 32, 128),
                       .other = share_of(budget, 8, 1024)};
-  const std::uint64_t rest = budget - shares.clients - shares.writes - shares.write_buffers -
-                             shares.block_cache - shares.log_cache - shares.events -
-                             shares.recent_values - shares.other;
-  // A full index stops all puts, whereas the other shares are never full at the same time.
-  shares.index = std::max(rest, budget / 2);
+  shares.index = budget - shares.clients - shares.writes - shares.write_buffers -
+                 shares.block_cache - shares.log_cache - shares.events - shares.recent_values -
+                 shares.other;
   return shares;
 }
 

@@ -17,7 +17,7 @@ inline constexpr std::uint64_t kMinMemoryBudget = std::uint64_t{128} << 20U;
 
 // All sizes are in bytes.
 struct MemoryShares {
-  std::size_t clients = 0;        // running requests and unsent responses
+  std::size_t clients = 0;        // running requests and unsent responses, also the large ones
   std::size_t writes = 0;         // accepted writes that are not yet applied
   std::size_t write_buffers = 0;  // of RocksDB
   std::size_t block_cache = 0;    // of RocksDB
@@ -25,7 +25,7 @@ struct MemoryShares {
   std::size_t events = 0;         // that wait for their delivery to watches
   std::size_t recent_values = 0;  // for watches that want previous values
   std::size_t other = 0;          // the program, the watches, brief copies, and freed memory
-  std::size_t index = 0;          // the rest, but at least half of the budget
+  std::size_t index = 0;          // the rest
 };
 
 MemoryShares divide_memory(std::uint64_t budget);

@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <numeric>
+
 #include "server/config/serve_options.h"
 
 namespace quorate::server {
@@ -28,9 +30,16 @@ ServeOptions options_with_budget(const std::vector<std::string>& flags) {
 
 TEST(MemoryShares, AreThoseOfTheGuide) {
   using testing::ElementsAre;
-  EXPECT_THAT(shares_in_mebibytes(512), ElementsAre(128, 32, 48, 8, 16, 16, 16, 64, 256));
-  EXPECT_THAT(shares_in_mebibytes(2048), ElementsAre(512, 64, 96, 32, 32, 64, 64, 256, 1024));
+  EXPECT_THAT(shares_in_mebibytes(512), ElementsAre(128, 32, 48, 8, 16, 16, 16, 64, 184));
+  EXPECT_THAT(shares_in_mebibytes(2048), ElementsAre(512, 64, 96, 32, 32, 64, 64, 256, 928));
   EXPECT_THAT(shares_in_mebibytes(8192), ElementsAre(2048, 64, 96, 32, 32, 128, 128, 1024, 4640));
+}
+
+TEST(MemoryShares, AddUpToTheBudget) {
+  for (const std::uint64_t budget : {128U, 256U, 512U, 1024U, 4096U, 65'536U}) {
+    const std::vector<std::size_t> shares = shares_in_mebibytes(budget);
+    EXPECT_EQ(std::reduce(shares.begin(), shares.end()), budget);
+  }
 }
 
 TEST(MemoryShares, OnlyTheIndexGrowsWithoutAnEnd) {

@@ -90,7 +90,7 @@ extraVolumes: []
 extraVolumeMounts: []
 
 # The memory budget of a member is its memory limit, or else its request. 512Mi suffice for about
-# 800,000 keys and revisions, and for lists of 128 MiB. Without a limit, Linux can also use the
+# 550,000 keys and revisions, and for lists of 85 MiB. Without a limit, Linux can also use the
 # node's free memory to cache the values.
 resources:
   requests:
