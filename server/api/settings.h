@@ -29,7 +29,7 @@ namespace quorate::server {
 
 // For ranges and transactions that exceed the read budget (long_reads.h).
 struct LongReadLimits {
-  std::size_t waiting_reads = 32;  // that wait for a permit; further reads are refused
+  std::size_t interleaved_comparisons = 32;  // how many costly transactions take turns
   // The values of one piece stay in the processor's cache until they are encoded.
   std::size_t piece_bytes = std::size_t{512} << 10U;
   std::size_t short_readers = 16;  // how many short reads can wait for the disk at the same time
@@ -40,8 +40,6 @@ struct RangeStreamLimits {
   // A part ends soon after it has reached one of these two limits.
   std::size_t part_keys = 1000;
   std::size_t part_bytes = std::size_t{1} << 20U;
-  // A stream whose revision is compacted ends when it has reached this age.
-  Duration age_if_compacted = std::chrono::minutes{10};
 };
 
 // For Maintenance.Snapshot.

@@ -323,7 +323,6 @@ class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
   void limit_messages(std::size_t bytes) { channel_->max_message_bytes = bytes; }
   void wants_leader(bool wanted) { metadata_.needs_leader = wanted; }
   void set_client_version(std::string version) { metadata_.client_version = std::move(version); }
-  void set_method(std::string_view path) { channel_->method = path; }
   // From now on, sent messages count as unsent and keep their permits until read_all().
   void read_slowly() { reads_slowly_ = true; }
   void read_all() {

@@ -39,6 +39,7 @@ bool ReplyChannel::set_unsent(std::size_t bytes) {
 
 void ReplyChannel::begin_sending(const Permit& permit) {
   sending_ = permit;
+  client_ = receiver->client();
   sent_since_check_ = 0;
   receiver->set_stall_timer();
 }
@@ -50,6 +51,15 @@ void ReplyChannel::wait_for_room(ResumeCallback resume, bool holds_view) {
     sent_since_check_ = 0;
     receiver->set_stall_timer();
   }
+}
+
+void ReplyChannel::wait_for_permit(ResponseMemory& memory, std::size_t bytes,
+                                   ResponseMemory::OnGranted granted) {
+  const std::string client = receiver->client();
+  const auto number = memory.acquire(client, bytes, std::move(granted));
+  leave_queue_ = [queue = memory.shared_from_this(), client, number] {
+    queue->withdraw(client, number);
+  };
 }
 
 void ReplyChannel::resume_waiting() {
@@ -75,6 +85,9 @@ void ReplyChannel::drop_waiting() {
   }
   holds_view_ = false;
   waiting_.clear();
+  if (leave_queue_) {
+    std::exchange(leave_queue_, nullptr)();
+  }
 }
 
 void ReplyChannel::end() {
@@ -88,7 +101,11 @@ ReplyChannel::Progress ReplyChannel::check_progress() {
   if (!permit && !holds_view_) {
     return Progress::kHoldsNothing;
   }
-  const std::size_t too_little = permit && permit->is_wanted() ? permit->bytes() / 10 : 0;
+  std::size_t too_little = 0;
+  if (permit && permit->queue().waiting() > 0) {
+    too_little = permit->bytes() / 10;
+    permit->queue().report_slow_client(client_, permit->bytes());
+  }
   return std::exchange(sent_since_check_, 0) > too_little ? Progress::kReading : Progress::kStalled;
 }
 
@@ -126,6 +143,10 @@ void Reply::when_room(ResumeCallback resume) const {
   wait_for_room(std::move(resume), /*holds_view=*/false);
 }
 
+void Reply::when_room_unless_stalled(ResumeCallback resume) const {
+  wait_for_room(std::move(resume), /*holds_view=*/true);
+}
+
 void Reply::wait_for_room(ResumeCallback resume, bool holds_view) const {
   mailbox_->put({channel_, [&channel = *channel_, resume = std::move(resume), holds_view] {
                    channel.wait_for_room(resume, holds_view);
@@ -143,15 +164,12 @@ bool Reply::try_reserve(std::size_t bytes, Permit& permit) const {
 }
 
 void Reply::reserve(std::size_t bytes, std::function<void(Permit)> resume) const {
-  if (!memory().needs_permit(bytes)) {
-    wait_for_room([resume = std::move(resume)] { resume(nullptr); }, /*holds_view=*/true);
-    return;
-  }
-  const auto has_left = [channel = channel_] { return channel->over.load(); };
-  auto on_granted = [reply = *this, resume = std::move(resume)](const Permit& permit) {
+  const auto on_granted = [reply = *this, resume = std::move(resume)](const Permit& permit) {
     reply.mailbox_->put({reply.channel_, [resume, permit] { resume(permit); }});
   };
-  mailbox_->memory().acquire(channel_->method, {bytes, has_left, std::move(on_granted)});
+  mailbox_->put({channel_, [&channel = *channel_, &memory = mailbox_->memory(), bytes, on_granted] {
+                   channel.wait_for_permit(memory, bytes, on_granted);
+                 }});
 }
 
 }  // namespace quorate::rpc

@@ -96,6 +96,8 @@ class ReplyReceiver {
   // Schedules a call of ReplyChannel::check_progress() after the stall timeout, instead of an
   // earlier one.
   virtual void set_stall_timer() {}
+  // Returns the name under which the call's client takes turns with others, such as its address.
+  [[nodiscard]] virtual std::string client() const { return {}; }
 };
 
 // The state that a call shares with its replies. It lives until the last reply is destroyed.
@@ -106,7 +108,6 @@ class ReplyChannel : public std::enable_shared_from_this<ReplyChannel> {
   ReplyReceiver* receiver = nullptr;  // used only by the owning actor; null when the call is over
   std::atomic<bool> over{false};
   // ---- These fields are set before the first reply exists
-  std::string_view method;
   std::shared_ptr<SendBacklog> backlog;  // null if the connection serves one call at a time
   std::size_t room = SIZE_MAX;           // ResponseLimits::call_bytes
   std::size_t max_message_bytes = kMaxMessage;
@@ -134,6 +135,9 @@ class ReplyChannel : public std::enable_shared_from_this<ReplyChannel> {
   }
   // Keeps `resume` until has_room() is true. If `holds_view`, the client must not stall meanwhile.
   void wait_for_room(ResumeCallback resume, bool holds_view);
+  // Queues the call for a permit, until it gets one or ends. Requires: it waits for no other one.
+  void wait_for_permit(ResponseMemory& memory, std::size_t bytes,
+                       ResponseMemory::OnGranted granted);
   void resume_waiting();
   void drop_waiting();
   // Marks the call as over. The connection may still be sending its messages.
@@ -141,7 +145,8 @@ class ReplyChannel : public std::enable_shared_from_this<ReplyChannel> {
 
   // Judges the time since set_stall_timer() or the last check. A call that holds a permit or a view
   // of the store is stalled if its client has read nothing. While other responses wait for memory,
-  // the client must have read a tenth of the permit. The owner ends a stalled call.
+  // the client is reported as slow, and must have read a tenth of the permit. The owner ends a
+  // stalled call.
   Progress check_progress();
 
  private:
@@ -153,7 +158,9 @@ class ReplyChannel : public std::enable_shared_from_this<ReplyChannel> {
   std::optional<SendBacklog::Calls::iterator> place_in_backlog_;
   bool needs_resume_ = false;  // set_unsent() has returned true
   bool holds_view_ = false;
+  std::function<void()> leave_queue_;  // withdraws the request for a permit
   std::weak_ptr<GrantedMemory> sending_;
+  std::string client_;  // is set with `sending_`, because the receiver may end before the message
   std::size_t sent_since_check_ = 0;
 };
 
@@ -246,16 +253,17 @@ class Reply {
   [[nodiscard]] bool has_room() const { return channel_->has_room(); }
   // Runs `resume` as soon as has_room() is true. Requires: the caller holds no view meanwhile.
   void when_room(ResumeCallback resume) const;
+  // Does the same, but ends the call if its client stalls. So the caller may hold a view of the
+  // storage engine meanwhile. It must not pin the index, because a slow client can take hours.
+  void when_room_unless_stalled(ResumeCallback resume) const;
 
   // Returns whether a message of this size may be sent now, because it is small or has a permit.
   // Sets `permit` if memory is free, and resizes a permit that the caller already has.
   [[nodiscard]] bool try_reserve(std::size_t bytes, Permit& permit) const;
-  // Waits for a permit if a message of this size is large, and otherwise for room. The caller may
-  // hold a view meanwhile, because the wait does not outlast a stalled client.
+  // Waits for the permit of a large message. This can take minutes, so the caller should hold
+  // nothing meanwhile, and read the data afterwards.
   void reserve(std::size_t bytes, std::function<void(Permit)> resume) const;
   [[nodiscard]] const ResponseMemory& memory() const { return mailbox_->memory(); }
-  // Returns how many calls of this method wait for a permit.
-  [[nodiscard]] std::size_t calls_waiting() const { return memory().waiting(channel_->method); }
 
  private:
   void wait_for_room(ResumeCallback resume, bool holds_view) const;

@@ -4,21 +4,31 @@
 #include <vector>
 
 namespace quorate::rpc {
+namespace {
+
+// Each of the other clients gets this many turns before a slow client gets its next one.
+constexpr std::uint64_t kTurnsLostBySlowClient = 16;
+
+}  // namespace
 
 void GrantedMemory::resize(std::size_t bytes) {
   {
     const MutexLock lock{memory_->mutex_};
-    memory_->granted_ -= memory_->cost_of(bytes_.exchange(bytes));
-    memory_->granted_ += memory_->cost_of(bytes);
+    memory_->set_size(*this, bytes);
   }
   memory_->grant_waiting();
 }
 
-bool GrantedMemory::is_wanted() const { return memory_->grant_waiting(); }
+// ---- Sizes
 
 std::size_t ResponseMemory::max_response_bytes() const {
   const std::uint64_t index = std::min(index_bytes_.load(), limits_.memory_with_index);
   return std::max<std::uint64_t>(limits_.memory_with_index - index, limits_.small_bytes);
+}
+
+std::uint64_t ResponseMemory::unused_bytes() const {
+  const std::uint64_t used = index_bytes_.load() + granted_bytes_.load();
+  return limits_.memory_with_index - std::min(used, limits_.memory_with_index);
 }
 
 // A response counts as at most three quarters of the memory. So one response of any size fits, and
@@ -27,76 +37,127 @@ std::size_t ResponseMemory::cost_of(std::size_t bytes) const {
   return std::min(bytes, limits_.large_memory - limits_.large_memory / 4);
 }
 
-Permit ResponseMemory::grant_if_it_fits(std::size_t bytes) {
-  if (granted_ + cost_of(bytes) > limits_.large_memory) {
-    return nullptr;
-  }
-  granted_ += cost_of(bytes);
-  return Permit{new GrantedMemory{shared_from_this(), bytes}};
+bool ResponseMemory::fits(std::size_t bytes) const {
+  return granted_ + cost_of(bytes) <= limits_.large_memory;
 }
+
+void ResponseMemory::set_size(GrantedMemory& permit, std::size_t bytes) {
+  const std::size_t before = permit.bytes_.exchange(bytes);
+  granted_bytes_ += bytes - before;
+  granted_ += cost_of(bytes) - cost_of(before);
+  overtaken_ += permit.has_overtaken_ ? cost_of(bytes) - cost_of(before) : 0;
+}
+
+Permit ResponseMemory::new_permit(std::size_t bytes, bool has_overtaken) {
+  Permit permit{new GrantedMemory{shared_from_this(), has_overtaken}};
+  set_size(*permit, bytes);
+  return permit;
+}
+
+// ---- The queue
 
 Permit ResponseMemory::try_acquire(std::size_t bytes) {
   const MutexLock lock{mutex_};
-  return queues_.empty() ? grant_if_it_fits(bytes) : nullptr;
+  return clients_.empty() && fits(bytes) ? new_permit(bytes, /*has_overtaken=*/false) : nullptr;
 }
 
-void ResponseMemory::acquire(std::string_view method, Waiter waiter) {
-  std::vector<Waiter> left;  // are destroyed without the lock
+ResponseMemory::WaiterNumber ResponseMemory::acquire(const std::string& client, std::size_t bytes,
+                                                     OnGranted on_granted) {
+  MutexLock lock{mutex_};
+  const WaiterNumber number = ++last_number_;
+  ClientQueue& queue = clients_.try_emplace(client, ClientQueue{last_turn_ + 1}).first->second;
+  queue.waiters[number] = {bytes, std::move(on_granted)};
+  queue.by_size.emplace(bytes, number);
+  ++waiting_;
+  lock.unlock();
+  grant_waiting();
+  return number;
+}
+
+void ResponseMemory::withdraw(const std::string& client, WaiterNumber number) {
+  Waiter withdrawn;  // is destroyed without the lock
   {
     const MutexLock lock{mutex_};
-    std::deque<Waiter>& queue = queues_[method];
-    for (Waiter& each : std::exchange(queue, {})) {
-      if (each.has_left()) {
-        left.push_back(std::move(each));
-      } else {
-        queue.push_back(std::move(each));
-      }
+    const auto queue = clients_.find(client);
+    if (queue == clients_.end() || !queue->second.waiters.contains(number)) {
+      return;
     }
-    queue.push_back(std::move(waiter));
+    withdrawn = remove(queue, number);
   }
   grant_waiting();
 }
 
-std::size_t ResponseMemory::waiting(std::string_view method) const {
-  const MutexLock lock{mutex_};
-  const auto queue = queues_.find(method);
-  if (queue == queues_.end()) {
-    return 0;
+void ResponseMemory::report_slow_client(const std::string& client, std::size_t bytes) {
+  if (on_slow_client_) {
+    on_slow_client_(client, bytes, waiting());
   }
-  return static_cast<std::size_t>(
-      std::ranges::count_if(queue->second, [](const Waiter& each) { return !each.has_left(); }));
+  {
+    const MutexLock lock{mutex_};
+    if (const auto queue = clients_.find(client); queue != clients_.end()) {
+      queue->second.turn = last_turn_ + 1 + kTurnsLostBySlowClient;
+    }
+  }
+  grant_waiting();
+}
+
+ResponseMemory::Waiter ResponseMemory::remove(Clients::iterator client, WaiterNumber number) {
+  ClientQueue& queue = client->second;
+  Waiter waiter = std::move(queue.waiters.extract(number).mapped());
+  queue.by_size.erase({waiter.bytes, number});
+  if (queue.waiters.empty()) {
+    clients_.erase(client);
+  }
+  --waiting_;
+  return waiter;
+}
+
+std::optional<ResponseMemory::Grant> ResponseMemory::grant_next() {
+  const auto next = std::ranges::min_element(clients_, {}, [](const auto& client) {
+    return std::pair{client.second.turn, client.second.waiters.begin()->first};
+  });
+  if (next == clients_.end()) {
+    return std::nullopt;
+  }
+  ClientQueue& queue = next->second;
+  const WaiterNumber number = queue.waiters.begin()->first;
+  const std::size_t bytes = queue.waiters.begin()->second.bytes;
+  if (!fits(bytes)) {
+    return overtake(bytes);
+  }
+  last_turn_ = queue.turn++;
+  return Grant{remove(next, number).on_granted, new_permit(bytes, /*has_overtaken=*/false)};
+}
+
+// Overtaking costs no turn. Otherwise, a client's small responses would starve its large one.
+std::optional<ResponseMemory::Grant> ResponseMemory::overtake(std::size_t blocked_bytes) {
+  auto chosen = clients_.end();
+  for (auto client = clients_.begin(); client != clients_.end(); ++client) {
+    const std::size_t smallest = client->second.by_size.begin()->first;
+    if (fits(smallest) &&
+        overtaken_ + cost_of(smallest) + cost_of(blocked_bytes) <= limits_.large_memory &&
+        (chosen == clients_.end() || client->second.last_overtake < chosen->second.last_overtake)) {
+      chosen = client;
+    }
+  }
+  if (chosen == clients_.end()) {
+    return std::nullopt;
+  }
+  chosen->second.last_overtake = ++overtakes_;
+  const auto [bytes, number] = *chosen->second.by_size.begin();
+  return Grant{remove(chosen, number).on_granted, new_permit(bytes, /*has_overtaken=*/true)};
 }
 
 // Calls and destroys the waiters without the lock, because they may release permits.
-bool ResponseMemory::grant_waiting() {
-  std::vector<std::pair<Waiter, Permit>> removed;
+void ResponseMemory::grant_waiting() {
+  std::vector<Grant> grants;
   MutexLock lock{mutex_};
-  while (!queues_.empty()) {
-    auto next = queues_.upper_bound(last_method_);
-    next = next == queues_.end() ? queues_.begin() : next;
-    auto& [method, queue] = *next;
-    Permit permit;
-    if (!queue.front().has_left()) {
-      permit = grant_if_it_fits(queue.front().bytes);
-      if (!permit) {
-        break;
-      }
-      last_method_ = method;
-    }
-    removed.emplace_back(std::move(queue.front()), std::move(permit));
-    queue.pop_front();
-    if (queue.empty()) {
-      queues_.erase(next);
-    }
+  while (auto grant = grant_next()) {
+    grants.push_back(std::move(*grant));
   }
-  const bool has_waiters = !queues_.empty();
   lock.unlock();
-  for (auto& [waiter, permit] : removed) {
-    if (permit) {
-      waiter.on_granted(std::move(permit));
-    }
+  for (Grant& grant : grants) {
+    grant.on_granted(std::move(grant.permit));
   }
-  return has_waiters;
 }
 
 }  // namespace quorate::rpc

@@ -3,16 +3,21 @@
 // A sender gets a permit before it builds a large message (Reply::reserve()). The permit travels
 // with the buffer, and its memory returns when the client has received the message or has left.
 // Small messages need no permit, so they never wait here.
+//
+// The clients take turns, and each client's responses keep their order. If the next response does
+// not fit, smaller ones may overtake it, but only into memory that it will not need. So it waits
+// only for the permits that were granted before its turn.
 #pragma once
 
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
-#include <string_view>
+#include <optional>
+#include <set>
+#include <string>
 #include <utility>
 
 #include "env/mutex.h"
@@ -32,16 +37,16 @@ class GrantedMemory {
   [[nodiscard]] std::size_t bytes() const { return bytes_.load(); }
   // Records the real size of the response. It never waits, even if the response has grown.
   void resize(std::size_t bytes);
-  // Returns whether other responses wait for memory.
-  [[nodiscard]] bool is_wanted() const;
+  [[nodiscard]] ResponseMemory& queue() const { return *memory_; }
 
  private:
   friend class ResponseMemory;
-  GrantedMemory(std::shared_ptr<ResponseMemory> memory, std::size_t bytes)
-      : memory_(std::move(memory)), bytes_(bytes) {}
+  GrantedMemory(std::shared_ptr<ResponseMemory> memory, bool has_overtaken)
+      : memory_(std::move(memory)), has_overtaken_(has_overtaken) {}
 
   const std::shared_ptr<ResponseMemory> memory_;
-  std::atomic<std::size_t> bytes_;
+  const bool has_overtaken_;
+  std::atomic<std::size_t> bytes_{0};
 };
 
 // Null for a small message. The fragments of one response share a permit.
@@ -50,43 +55,75 @@ using Permit = std::shared_ptr<GrantedMemory>;
 // Thread-safe. Requires: a std::shared_ptr owns the object.
 class ResponseMemory : public std::enable_shared_from_this<ResponseMemory> {
  public:
-  struct Waiter {
-    std::size_t bytes = 0;
-    std::function<bool()> has_left;
-    std::function<void(Permit)> on_granted;  // runs on any thread, and must not block
-  };
+  using WaiterNumber = std::uint64_t;
+  using OnGranted = std::function<void(Permit)>;  // runs on any thread, and must not block
+  using OnSlowClient =
+      std::function<void(const std::string& client, std::size_t bytes, std::size_t waiting)>;
 
-  explicit ResponseMemory(const ResponseLimits& limits = {}) : limits_(limits) {}
+  explicit ResponseMemory(const ResponseLimits& limits = {}, OnSlowClient on_slow_client = nullptr)
+      : limits_(limits), on_slow_client_(std::move(on_slow_client)) {}
 
   [[nodiscard]] const ResponseLimits& limits() const { return limits_; }
   [[nodiscard]] bool needs_permit(std::size_t bytes) const { return bytes > limits_.small_bytes; }
   // Returns the size of the largest response that fits beside the index of the store.
   [[nodiscard]] std::size_t max_response_bytes() const;
+  // Returns what the index and the permits leave of ResponseLimits::memory_with_index.
+  [[nodiscard]] std::uint64_t unused_bytes() const;
   void set_index_bytes(std::uint64_t bytes) { index_bytes_.store(bytes); }
 
-  // Returns null if the response would have to wait.
+  // Returns null if the response does not fit, or if others wait.
   [[nodiscard]] Permit try_acquire(std::size_t bytes);
-  // Joins the queue. The methods take turns, so that a list does not wait for a thousand watches.
-  // Requires: the text of `method` outlives this object.
-  void acquire(std::string_view method, Waiter waiter);
-  // Returns the number of calls of this method that wait.
-  [[nodiscard]] std::size_t waiting(std::string_view method) const;
+  // Joins the queue. `client` is the name of a client of the port (server/http/fair_shares.h).
+  WaiterNumber acquire(const std::string& client, std::size_t bytes, OnGranted on_granted);
+  // Leaves the queue. Has no effect if the permit was already granted.
+  void withdraw(const std::string& client, WaiterNumber number);
+  // Returns the number of responses that wait.
+  [[nodiscard]] std::size_t waiting() const { return waiting_.load(); }
+  // Reports that the client has kept a permit of this size for a stall timeout, while others were
+  // waiting. Its own waiters lose their next turns.
+  void report_slow_client(const std::string& client, std::size_t bytes);
 
  private:
   friend class GrantedMemory;
 
+  struct Waiter {
+    std::size_t bytes = 0;
+    OnGranted on_granted;
+  };
+  struct ClientQueue {
+    std::uint64_t turn = 0;           // the client with the lowest number is next
+    std::uint64_t last_overtake = 0;  // the same for the smaller responses that overtake
+    std::map<WaiterNumber, Waiter> waiters = {};
+    std::set<std::pair<std::size_t, WaiterNumber>> by_size = {};
+  };
+  using Clients = std::map<std::string, ClientQueue>;
+  struct Grant {
+    OnGranted on_granted;
+    Permit permit;
+  };
+
   [[nodiscard]] std::size_t cost_of(std::size_t bytes) const;
-  Permit grant_if_it_fits(std::size_t bytes) QUORATE_REQUIRES(mutex_);
-  // Grants permits while they fit. Returns whether a call still waits.
-  bool grant_waiting();
+  [[nodiscard]] bool fits(std::size_t bytes) const QUORATE_REQUIRES(mutex_);
+  void set_size(GrantedMemory& permit, std::size_t bytes) QUORATE_REQUIRES(mutex_);
+  Permit new_permit(std::size_t bytes, bool has_overtaken) QUORATE_REQUIRES(mutex_);
+  Waiter remove(Clients::iterator client, WaiterNumber number) QUORATE_REQUIRES(mutex_);
+  std::optional<Grant> grant_next() QUORATE_REQUIRES(mutex_);
+  std::optional<Grant> overtake(std::size_t blocked_bytes) QUORATE_REQUIRES(mutex_);
+  void grant_waiting();
 
   const ResponseLimits limits_;
+  const OnSlowClient on_slow_client_;
   std::atomic<std::uint64_t> index_bytes_{0};
-  mutable Mutex mutex_;
+  std::atomic<std::uint64_t> granted_bytes_{0};
+  std::atomic<std::size_t> waiting_{0};
+  Mutex mutex_;
+  // The costs of all permits, and of those that have overtaken.
   std::size_t granted_ QUORATE_GUARDED_BY(mutex_) = 0;
-  // The waiters of each method. No queue is empty.
-  std::map<std::string_view, std::deque<Waiter>> queues_ QUORATE_GUARDED_BY(mutex_);
-  std::string_view last_method_ QUORATE_GUARDED_BY(mutex_);
+  std::size_t overtaken_ QUORATE_GUARDED_BY(mutex_) = 0;
+  Clients clients_ QUORATE_GUARDED_BY(mutex_);  // only those with waiters
+  WaiterNumber last_number_ QUORATE_GUARDED_BY(mutex_) = 0;
+  std::uint64_t last_turn_ QUORATE_GUARDED_BY(mutex_) = 0;
+  std::uint64_t overtakes_ QUORATE_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace quorate::rpc

@@ -3,24 +3,44 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <map>
 #include <string>
 #include <vector>
 
 namespace quorate::rpc {
 namespace {
 
+using testing::ElementsAre;
+using testing::IsEmpty;
+
 class ResponseMemoryTest : public ::testing::Test {
  protected:
-  // Queues a response. When it gets its permit, appends `name` to `granted`, and sends it at once.
-  void wait(std::string_view method, const std::string& name, std::size_t bytes = 1000) {
-    memory->acquire(method, {bytes, [this, name] { return name == has_left; },
-                             [this, name](const Permit& /*permit*/) { granted.push_back(name); }});
+  void TearDown() override {
+    huge.reset();
+    receive_all();
+  }
+  // Queues a response of the client that the first letter of its name stands for.
+  ResponseMemory::WaiterNumber wait(const std::string& name, std::size_t bytes = 1000) {
+    return memory->acquire(name.substr(0, 1), bytes, [this, name](Permit permit) {
+      granted.push_back(name);
+      permits[name] = std::move(permit);
+    });
+  }
+  void receive(const std::string& name) { EXPECT_TRUE(permits.extract(name)) << name; }
+  void receive_all() {
+    while (!permits.empty()) {
+      receive(permits.begin()->first);
+    }
   }
 
-  const std::shared_ptr<ResponseMemory> memory =
-      std::make_shared<ResponseMemory>(ResponseLimits{.small_bytes = 10, .large_memory = 1000});
+  std::vector<std::string> slow_clients;
+  const std::shared_ptr<ResponseMemory> memory = std::make_shared<ResponseMemory>(
+      ResponseLimits{.small_bytes = 10, .large_memory = 1000, .memory_with_index = 5000},
+      [this](const std::string& client, std::size_t, std::size_t) {
+        slow_clients.push_back(client);
+      });
   std::vector<std::string> granted;
-  std::string has_left;
+  std::map<std::string, Permit> permits;
   Permit huge = memory->try_acquire(4000);
 };
 
@@ -30,38 +50,76 @@ TEST_F(ResponseMemoryTest, AQuarterRemainsForSmallerResponses) {
   EXPECT_TRUE(memory->try_acquire(250));
 }
 
-TEST_F(ResponseMemoryTest, ALaterResponseDoesNotOvertakeAnEarlierOne) {
-  wait("Range", "first");
-  wait("Range", "second", 100);
-  EXPECT_FALSE(memory->try_acquire(100));
-  EXPECT_THAT(granted, testing::IsEmpty());
-  huge.reset();
-  EXPECT_THAT(granted, testing::ElementsAre("first", "second"));
+TEST_F(ResponseMemoryTest, AResponseThatFitsOvertakesOnesThatDoNot) {
+  wait("a1");
+  wait("a2", 100);
+  wait("b1", 100);
+  EXPECT_THAT(granted, ElementsAre("a2", "b1"));
+  EXPECT_EQ(memory->waiting(), 1U);
 }
 
-TEST_F(ResponseMemoryTest, TheMethodsTakeTurns) {
-  for (const char* name : {"a1", "a2", "a3"}) {
-    wait("A", name);
+TEST_F(ResponseMemoryTest, SmallResponsesDoNotStarveALargeOne) {
+  huge->resize(500);
+  wait("a0");
+  for (const char* name : {"a1", "b1", "a2", "b2", "a3", "b3"}) {
+    wait(name, 100);
   }
-  wait("B", "b1");
+  EXPECT_THAT(granted, ElementsAre("a1", "b1"));
+  receive("a1");
   huge.reset();
-  EXPECT_THAT(granted, testing::ElementsAre("a1", "b1", "a2", "a3"));
+  EXPECT_THAT(granted, ElementsAre("a1", "b1", testing::_, "a0"));
+}
+
+TEST_F(ResponseMemoryTest, TheClientsTakeTurns) {
+  for (const char* name : {"a1", "a2", "a3", "b1", "b2"}) {
+    wait(name);
+  }
+  huge.reset();
+  receive_all();
+  EXPECT_THAT(granted, ElementsAre("a1", "b1", "a2", "b2", "a3"));
+}
+
+TEST_F(ResponseMemoryTest, TheClientsAlsoTakeTurnsInOvertaking) {
+  wait("c1");
+  for (const char* name : {"a1", "a2", "a3", "b1"}) {
+    wait(name, 200);
+  }
+  receive("a1");
+  receive(granted.back());
+  EXPECT_THAT(granted, testing::Contains("b1"));
+}
+
+TEST_F(ResponseMemoryTest, ASlowClientIsReportedAndLetsTheOthersGoFirst) {
+  for (const char* name : {"a1", "a2", "b1", "b2", "b3"}) {
+    wait(name);
+  }
+  memory->report_slow_client("a", 4000);
+  huge.reset();
+  receive_all();
+  EXPECT_THAT(granted, ElementsAre("b1", "b2", "b3", "a1", "a2"));
+  EXPECT_THAT(slow_clients, ElementsAre("a"));
 }
 
 TEST_F(ResponseMemoryTest, AResponseThatTurnsOutSmallerReturnsTheRest) {
-  wait("Range", "first");
+  wait("a1");
   huge->resize(250);
-  EXPECT_THAT(granted, testing::ElementsAre("first"));
+  EXPECT_THAT(granted, ElementsAre("a1"));
 }
 
-TEST_F(ResponseMemoryTest, AClientThatHasLeftNeitherCountsNorGetsAPermit) {
-  wait("Range", "first");
-  EXPECT_TRUE(huge->is_wanted());
-  has_left = "first";
-  EXPECT_EQ(memory->waiting("Range"), 0U);
-  EXPECT_FALSE(huge->is_wanted());
+TEST_F(ResponseMemoryTest, AWaiterThatHasLeftNeitherCountsNorGetsAPermit) {
+  memory->withdraw("a", wait("a1"));
+  EXPECT_EQ(memory->waiting(), 0U);
   huge.reset();
-  EXPECT_THAT(granted, testing::IsEmpty());
+  EXPECT_THAT(granted, IsEmpty());
+}
+
+TEST_F(ResponseMemoryTest, TheIndexAndThePermitsLeaveTheRestUnused) {
+  memory->set_index_bytes(600);
+  EXPECT_EQ(memory->unused_bytes(), 400U);
+  memory->set_index_bytes(1600);
+  EXPECT_EQ(memory->unused_bytes(), 0U);
+  huge.reset();
+  EXPECT_EQ(memory->unused_bytes(), 3400U);
 }
 
 }  // namespace

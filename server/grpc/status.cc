@@ -33,6 +33,12 @@ Status stalled_client() {
       "the request. If the request contains writes, they were executed"};
 }
 
+Status response_expired() {
+  return {Code::kDeadlineExceeded,
+          "the writes were executed, but their response has waited too long behind other large "
+          "responses; read responses faster, or request no previous values"};
+}
+
 std::string_view name_of(Code code) {
   const auto at = static_cast<std::size_t>(code);
   QUORATE_ASSERT(at < kCodeNames.size());

@@ -44,6 +44,8 @@ inline constexpr std::size_t kMaxMessage = 0x7fffffff;
 Status answer_too_large(std::size_t limit);
 // Returns the error for a call that ReplyChannel::check_progress() has found stalled.
 Status stalled_client();
+// Returns the error for a write whose response has waited too long.
+Status response_expired();
 
 // Returns the code as clients print it, such as `PermissionDenied`.
 std::string_view name_of(Code code);

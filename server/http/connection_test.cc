@@ -42,7 +42,7 @@ class ConnectionTest : public ::testing::Test, private ConnectionOwner {
   std::string heard;
   std::size_t unsent = 0;
   bool is_read = true;
-  FairShares shares{world.options(), 1};
+  FairShares shares{world.options(), 1, world.memory()};
   Connection connection{world.context(), *this, shares, std::make_unique<Wire>(*this), {}};
 
  private:

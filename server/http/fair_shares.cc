@@ -112,7 +112,9 @@ void FairShares::set_memory(MeteredConnection& connection, std::size_t bytes) {
   const std::size_t before = std::exchange(connection.memory_, bytes);
   connection.client_->memory += bytes - before;
   memory_ += bytes - before;
-  while (memory_ > options_.max_connection_memory) {
+  const std::size_t limit = options_.max_connection_memory;
+  while (memory_ > limit ||
+         (memory_ > limit / 4 && memory_ - limit / 4 > responses_.unused_bytes())) {
     choose_connection_to_close().close();
   }
 }

@@ -10,6 +10,7 @@
 // - Handshakes. An IP address may begin only a certain number of TLS handshakes per second.
 // - Connections and memory. If all clients together exceed a limit, the client with the largest
 //   part loses a connection.
+// - Large responses. The clients take turns in their queue (server/grpc/response_memory.h).
 #pragma once
 
 #include <cstddef>
@@ -74,8 +75,10 @@ class MeteredConnection {
 
 class FairShares {
  public:
-  FairShares(const HttpOptions& options, std::size_t max_connections)
-      : options_(options), max_connections_(max_connections) {}
+  // Requires: `options` and `responses` outlive this object.
+  FairShares(const HttpOptions& options, std::size_t max_connections,
+             const rpc::ResponseMemory& responses)
+      : options_(options), max_connections_(max_connections), responses_(responses) {}
 
   // Returns whether a new connection from `peer`, such as `10.0.0.1:4242`, may be added. At the
   // limit, first closes a connection of the client with the most connections.
@@ -102,7 +105,8 @@ class FairShares {
   // Returns whether a connection may read more input although `buffered` bytes wait for their turn.
   [[nodiscard]] bool may_read_ahead(std::size_t buffered) const;
   // Records the memory of a connection. If all connections together exceed the limit, closes some
-  // of them, which may include this one.
+  // of them, which may include this one. The limit shrinks to a quarter while the index and the
+  // large responses need its memory.
   void set_memory(MeteredConnection& connection, std::size_t bytes);
 
   // Gives turns to the waiting connections for a short time. Returns the time at which it must be
@@ -124,6 +128,7 @@ class FairShares {
 
   const HttpOptions& options_;
   const std::size_t max_connections_;
+  const rpc::ResponseMemory& responses_;
   std::map<std::pair<std::string, std::string>, ClientShare> clients_;  // by address and user
   std::set<ClientShare*, std::less<>> with_waiting_handshakes_;
   std::multimap<Duration, ClientShare*> ready_;          // by used time

@@ -57,7 +57,8 @@ class FairSharesTest : public ::testing::Test {
   }
 
   HttpOptions options;
-  FairShares shares{options, 200};
+  rpc::ResponseMemory responses{{.memory_with_index = std::uint64_t{1} << 30U}};
+  FairShares shares{options, 200, responses};
   Instant now{seconds{100}};
   std::deque<BusyConnection> connections;
 };
@@ -160,6 +161,19 @@ TEST_F(FairSharesTest, AtTheLimitTheClientWithTheMostMemoryLosesItsLargestConnec
   shares.set_memory(large, 45);
   EXPECT_TRUE(medium.is_closed);
   EXPECT_FALSE(small.is_closed || large.is_closed);
+}
+
+TEST_F(FairSharesTest, ConnectionsKeepAQuarterOfTheirMemoryIfTheIndexAndResponsesNeedTheRest) {
+  options.max_connection_memory = 100;
+  BusyConnection& small = connect("a");
+  BusyConnection& large = connect("b");
+  responses.set_index_bytes(responses.limits().memory_with_index);
+  shares.set_memory(large, 20);
+  shares.set_memory(small, 5);
+  EXPECT_FALSE(large.is_closed);
+  shares.set_memory(small, 6);
+  EXPECT_TRUE(large.is_closed);
+  EXPECT_FALSE(small.is_closed);
 }
 
 }  // namespace

@@ -201,8 +201,8 @@ class LargeResponseTest : public ::testing::Test {
     client.exchange();
   }
   void let_another_response_wait() {
-    world.memory().acquire("other", {kLarge, [] { return false; },
-                                     [this](const rpc::Permit&) { is_other_granted = true; }});
+    world.memory().acquire("other", kLarge,
+                           [this](const rpc::Permit&) { is_other_granted = true; });
   }
 
   bool is_other_granted = false;
@@ -246,6 +246,17 @@ TEST_F(LargeResponseTest, EndsIfItsClientReadsNothing) {
   EXPECT_TRUE(world.memory().try_acquire(kLarge));
 }
 
+TEST_F(LargeResponseTest, ACancelledCallLeavesTheQueue) {
+  const auto waiter = client.call(kRange, {range_of("hold")});
+  client.exchange();
+  world.seen.held.at(1).reserve(kLarge, [](const rpc::Permit&) { ADD_FAILURE(); });
+  client.exchange();
+  EXPECT_EQ(world.memory().waiting(), 1U);
+  client.cancel(waiter);
+  client.exchange();
+  EXPECT_EQ(world.memory().waiting(), 0U);
+}
+
 TEST_F(LargeResponseTest, WithoutAPermitFailsOnlyItsCall) {
   const auto careless = client.call(kRange, {range_of("big")});
   client.exchange();
@@ -260,7 +271,7 @@ TEST(GrpcCall, ASenderThatHoldsAViewDoesNotWaitForAStalledClientButAWatchDoes) {
   const auto backup = client.call(kWatch, {watch_of("paced", 5)});
   client.call(kWatch, {watch_of("paced", 5)});
   client.exchange();
-  world.seen.streams.at(0).reserve(0, [](const rpc::Permit&) { ADD_FAILURE(); });
+  world.seen.streams.at(0).when_room_unless_stalled([] { ADD_FAILURE(); });
   bool is_watch_resumed = false;
   world.seen.streams.at(1).when_room([&] { is_watch_resumed = true; });
   client.exchange();

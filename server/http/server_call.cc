@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/assert.h"
+#include "env/address.h"
 
 namespace quorate::http {
 
@@ -21,7 +22,6 @@ ServerCall::ServerCall(const CallContext& call_context, Exchange& exchange,
         fail({rpc::Code::kDeadlineExceeded, "the client did not complete its request in time"});
       }) {
   channel_->receiver = this;
-  channel_->method = method.path;
   channel_->backlog = exchange.backlog();
   channel_->room = call_context.mailbox->memory().limits().call_bytes;
   channel_->max_message_bytes = call_context.options.max_answer_bytes;
@@ -175,6 +175,13 @@ void ServerCall::on_sent() {
 void ServerCall::set_stall_timer() {
   const Duration timeout = call_context_.mailbox->memory().limits().stall_timeout;
   call_context_.wheel.set(stall_timer_, call_context_.now() + timeout);
+}
+
+// The address and the user are those by which FairShares tells clients apart.
+std::string ServerCall::client() const {
+  const std::string address = env::without_port(exchange_.peer());
+  const std::string user = exchange_.user();
+  return user.empty() ? address : fmt::format("{} at {}", user, address);
 }
 
 // Also runs after the end of the call, while the connection still sends its messages.

@@ -276,6 +276,10 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
       log_.info("disk space is no longer low", {{"free-bytes", disk.free}});
     }
   };
+  parts.on_slow_client = [this](const std::string& client, std::size_t bytes, std::size_t waiting) {
+    log_.warn("large responses wait for a slow client",
+              {{"client", client}, {"response-bytes", bytes}, {"waiting-responses", waiting}});
+  };
   parts.on_low_memory = [this](bool is_low, std::uint64_t index_bytes) {
     if (is_low) {
       log_.warn(

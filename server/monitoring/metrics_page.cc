@@ -465,6 +465,8 @@ std::string write_page(const Sources& from, const Status& raft_status,
   text.untyped("etcd_server_snapshot_apply_in_progress_total",
                "Always 0, because this page waits while a snapshot is being applied.", 0);
   text.gauge("etcd_disk_defrag_inflight", "Running defragmentations.", from.defragmenter.running());
+  text.gauge("quorate_responses_waiting", "Large responses that wait for memory.",
+             from.router.response_memory()->waiting());
   add_promotions(text, from.router);
   add_calls(text, from.router, from.calls.versions());
   add_request_times(text, from.times);

@@ -10,6 +10,9 @@
 namespace quorate::server {
 namespace {
 
+// The response to a write waits for at most this many stall timeouts.
+constexpr int kTimeoutsUntilExpiry = 4;
+
 // Finds the keys of all ranges. Returns false if the call has ended.
 bool find_keys(const LongRead& read) {
   const std::size_t limit = read.reply.max_message_bytes();
@@ -86,6 +89,7 @@ void LongReads::turn() {
     new_reads_.pop_front();
     actor_->wake();
   }
+  expire_responses();
 }
 
 // Does one step of one transaction. So costly comparisons hardly delay cheaper ones, or ranges.
@@ -102,7 +106,7 @@ void LongReads::compare_some() {
   }
   if (!reader.is_decided()) {
     // Only the first few take turns, because each begun comparison holds a copy of a stored key.
-    const std::size_t turn = std::min(undecided_.size(), limits_.waiting_reads);
+    const std::size_t turn = std::min(undecided_.size(), limits_.interleaved_comparisons);
     undecided_.insert(undecided_.begin() + static_cast<std::ptrdiff_t>(turn), std::move(read));
     return;
   }
@@ -114,18 +118,14 @@ void LongReads::compare_some() {
   }
 }
 
-// Answers the call, or lets it wait. If the client must first receive its earlier responses, a read
-// is executed again later, so that it holds no view. A write cannot be executed again.
+// Answers the call, or lets it wait until its client has room, or until it has a permit.
 void LongReads::begin(LongRead read) {
-  if (read.reply.over()) {
+  const rpc::Reply reply = read.reply;
+  if (reply.over()) {
     return;
   }
-  if (!read.permit && !read.reply.has_room()) {
-    if (read.repeat) {
-      read.reply.when_room(read.repeat);
-    } else {
-      wait(std::move(read), 0);
-    }
+  if (!read.permit && !reply.has_room()) {
+    reply.when_room(std::bind_front(put_aside(std::move(read)), nullptr));
     return;
   }
   std::vector<std::pair<kv::RangeReader*, kv::RangeReader>> initial_states;
@@ -136,32 +136,52 @@ void LongReads::begin(LongRead read) {
     return;
   }
   const std::size_t bytes = max_encoded_size(read.outcome.response);
-  if (read.reply.try_reserve(bytes, read.permit)) {
+  if (reply.try_reserve(bytes, read.permit)) {
     answer(read);
-  } else if (read.repeat && read.reply.calls_waiting() >= limits_.waiting_reads) {
-    read.reply.finish(status_of(fault::kTooManyRequests));
-  } else {
-    // A waiting read forgets its keys, because the lists of many reads would exhaust the memory.
-    for (auto& [reader, initial] : initial_states) {
-      *reader = std::move(initial);
-    }
-    // An applied write waits only for other clients, so it must not hold up further requests. But
-    // it still holds a view, so very many of them must.
-    constexpr std::size_t kMaxUncountedWrites = 1000;
-    if (!read.repeat && read.reply.calls_waiting() < kMaxUncountedWrites) {
-      read.reply.release_ticket();
-    }
-    wait(std::move(read), bytes);
+    return;
   }
+  // A waiting write forgets its keys, because many such lists would exhaust the memory.
+  for (auto& [reader, initial] : initial_states) {
+    *reader = std::move(initial);
+  }
+  // It waits only for other clients, so it must not hold up further requests. But it still holds
+  // a view, so very many of them must.
+  constexpr std::size_t kMaxUncountedWrites = 1000;
+  if (!read.repeat && expiries_.size() < kMaxUncountedWrites) {
+    reply.release_ticket();
+  }
+  reply.reserve(bytes, put_aside(std::move(read)));
 }
 
-void LongReads::wait(LongRead read, std::size_t response_bytes) {
-  const rpc::Reply reply = read.reply;
-  reply.reserve(response_bytes, [this, read = std::move(read)](rpc::Permit permit) {
+// Returns the function that continues the call after a wait.
+std::function<void(rpc::Permit)> LongReads::put_aside(LongRead read) {
+  if (read.repeat) {
+    return std::move(read.repeat);
+  }
+  if (!read.expiring) {
+    read.expiring = std::make_shared<const rpc::Reply>(read.reply);
+    const Duration stall_timeout = read.reply.memory().limits().stall_timeout;
+    expiries_.emplace_back(env_.now() + kTimeoutsUntilExpiry * stall_timeout, read.expiring);
+  }
+  return [this, read = std::move(read)](rpc::Permit permit) {
     LongRead resumed = read;
     resumed.permit = std::move(permit);
     mailbox_.put(std::move(resumed), *actor_);
-  });
+  };
+}
+
+void LongReads::expire_responses() {
+  for (; !expiries_.empty(); expiries_.pop_front()) {
+    const auto& [time, expiring] = expiries_.front();
+    const auto reply = expiring.lock();
+    if (reply && env_.now() < time) {
+      actor_->alarm(time);
+      return;
+    }
+    if (reply) {
+      reply->finish(rpc::response_expired());
+    }
+  }
 }
 
 // Reads the unread pairs, and ends the call. Requires: the keys are found.

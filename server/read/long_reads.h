@@ -3,6 +3,10 @@
 // The index shows the size of a response before any value is read. A large response then waits for
 // its permit (server/grpc/response_memory.h). Small ones, such as counts and pages, do not.
 //
+// An unfinished response pins the index, so that no compaction frees memory. Therefore a read that
+// must wait is dropped, and executed again later. A write cannot be repeated, so its response
+// expires.
+//
 // The applier also passes on short reads whose values are not cached. They spend their time waiting
 // for the disk, so a pool of threads answers several of them at a time, beside the long ones.
 #pragma once
@@ -11,6 +15,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "env/env.h"
@@ -24,10 +29,11 @@ namespace quorate::server {
 struct LongRead {
   kv::StoreOutcome outcome;  // usually with unread ranges, or undecided
   rpc::Reply reply;
-  // Executes the request again. Null if it has changed the store, so that it must be answered.
-  std::function<void()> repeat = nullptr;
+  // Executes the request again, with a permit if it has got one. Null if it has changed the store.
+  std::function<void(rpc::Permit)> repeat = nullptr;
   std::function<void()> on_read = [] {};
   rpc::Permit permit = nullptr;
+  std::shared_ptr<const rpc::Reply> expiring = nullptr;  // set once the response to a write waits
 };
 
 class LongReads {
@@ -50,7 +56,8 @@ class LongReads {
   void turn();
   void compare_some();
   void begin(LongRead read);
-  void wait(LongRead read, std::size_t response_bytes);
+  std::function<void(rpc::Permit)> put_aside(LongRead read);
+  void expire_responses();
 
   env::Env& env_;
   ServiceContext& context_;
@@ -58,6 +65,7 @@ class LongReads {
   env::Mailbox<LongRead> mailbox_;
   std::deque<LongRead> new_reads_;
   std::deque<LongRead> undecided_;
+  std::deque<std::pair<Instant, std::weak_ptr<const rpc::Reply>>> expiries_;  // the earliest first
   ActorPool short_readers_{env_, "short reads", limits_.short_readers};
   std::unique_ptr<env::Actor> actor_;
 };

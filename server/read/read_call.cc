@@ -38,7 +38,8 @@ class ReadCall : public std::enable_shared_from_this<ReadCall<Request>> {
         identity_(std::move(identity)),
         reply_(std::move(reply)) {}
 
-  void start() {
+  void start(rpc::Permit permit = nullptr) {
+    permit_ = std::move(permit);
     began_ = context_.now();
     read_store_as(context_, freshness_, identity_,
                   [self = this->shared_from_this()](
@@ -56,12 +57,16 @@ class ReadCall : public std::enable_shared_from_this<ReadCall<Request>> {
 
   // Runs on the applier.
   void execute(const ClientIdentity& identity, kv::Store& store) {
+    rpc::Permit permit = std::move(permit_);
     if (reply_.over()) {
       return;
     }
-    const auto repeat = [self = this->shared_from_this()] { self->start(); };
-    if (!reply_.has_room()) {  // otherwise the responses for a slow client would accumulate
-      reply_.when_room(repeat);
+    freshness_ = Freshness::kLocal;  // the store has caught up, so a repetition need not ask again
+    const auto repeat = [self = this->shared_from_this()](rpc::Permit granted) {
+      self->start(std::move(granted));
+    };
+    if (!permit && !reply_.has_room()) {  // otherwise responses for a slow client would accumulate
+      reply_.when_room([repeat] { repeat(nullptr); });
       return;
     }
     auto outcome = read(identity.caller(), store);
@@ -71,7 +76,8 @@ class ReadCall : public std::enable_shared_from_this<ReadCall<Request>> {
       reply_.finish(status_of(outcome->refusal));
     } else if (is_long(*outcome, reply_)) {
       long_reads_.add({std::move(*outcome), reply_, repeat,
-                       [self = this->shared_from_this()] { self->report_duration(); }});
+                       [self = this->shared_from_this()] { self->report_duration(); },
+                       std::move(permit)});
     } else {
       report_duration();
       send_outcome(context_, reply_, *outcome);
@@ -95,10 +101,11 @@ class ReadCall : public std::enable_shared_from_this<ReadCall<Request>> {
   ServiceContext& context_;
   LongReads& long_reads_;
   const Request message_;
-  const Freshness freshness_;
+  Freshness freshness_;
   const std::shared_ptr<const ClientIdentity> identity_;
   const rpc::Reply reply_;
   Instant began_;
+  rpc::Permit permit_;  // from the end of a wait until the next execution
 };
 
 }  // namespace

@@ -411,7 +411,6 @@ TEST_F(ColdReads, WaitUntilTheClientHasRoom) {
 class LargeResponses : public KvServiceTest {
  protected:
   LargeResponses() {
-    context.settings.long_reads.waiting_reads = 1;
     add_kv_service(limited, context, worker);
     put("large", std::string(600'000, 'v'));
     put("small", std::string(300'000, 'v'));
@@ -429,6 +428,18 @@ class LargeResponses : public KvServiceTest {
     env.run_helpers();
     env.turn();
     return call;
+  }
+  void run() {
+    env.run_helpers();
+    env.turn();
+  }
+  // Compacts a deletion of all keys, and returns how many of them the index still has.
+  std::size_t keys_after_a_compaction() {
+    propose(kv::DeleteRangeRequest{"a", "z"});
+    propose(kv::CompactRequest{put("z", "").response.header().revision()});
+    while (*backend.store().clean(1000)) {
+    }
+    return backend.store().keys().index().size() - 1;
   }
   static rpc::Status end_of(const std::unique_ptr<TestCall>& call) {
     return call->answered<pb::TxnResponse>().status;
@@ -449,7 +460,7 @@ TEST_F(LargeResponses, WaitUntilEarlierOnesAreSent) {
   EXPECT_TRUE(end_of(read("small")).ok());
   EXPECT_FALSE(second->is_finished());
   first.reset();
-  env.turn();
+  run();
   EXPECT_TRUE(end_of(second).ok());
 }
 
@@ -460,15 +471,37 @@ TEST_F(LargeResponses, FailIfTheyDoNotFitBesideTheIndex) {
   EXPECT_TRUE(end_of(read("small")).ok());
 }
 
-TEST_F(LargeResponses, AreRefusedIfManyWaitUnlessTheyReportAWrite) {
+TEST_F(LargeResponses, OfABurstAllWait) {
+  std::vector<std::unique_ptr<TestCall>> calls;
+  for (int i = 0; i < 100; ++i) {
+    calls.push_back(read("large", /*writes=*/i % 10 == 0));
+  }
+  EXPECT_EQ(memory->waiting(), 99U);
+  for (auto& call : calls) {
+    ASSERT_TRUE(end_of(call).ok());
+    call.reset();
+    run();
+  }
+}
+
+TEST_F(LargeResponses, ToReadsDoNotPinTheIndexWhileTheyWait) {
   auto first = read("large");
   const auto second = read("large");
-  EXPECT_EQ(end_of(read("large")), status_of(fault::kTooManyRequests));
-  const auto write = read("large", true);
-  second->hang_up();
+  EXPECT_EQ(keys_after_a_compaction(), 0U);
   first.reset();
-  env.turn();
-  EXPECT_TRUE(end_of(write).ok());
+  run();
+  EXPECT_TRUE(end_of(second).ok());
+}
+
+TEST_F(LargeResponses, ToWritesPinTheIndexOnlyUntilTheyExpire) {
+  const auto first = read("large");
+  const auto write = read("large", /*writes=*/true);
+  EXPECT_GT(keys_after_a_compaction(), 0U);
+  env.pass(4 * memory->limits().stall_timeout);
+  run();
+  EXPECT_EQ(end_of(write), rpc::response_expired());
+  write->hang_up();
+  EXPECT_EQ(keys_after_a_compaction(), 0U);
 }
 
 TEST_F(LargeResponses, ToAWriteWaitForTheirClientButNotForever) {
@@ -490,8 +523,10 @@ TEST_F(LargeResponses, ToAWriteWaitForTheirClientButNotForever) {
   const auto previous = slow.answered<pb::PutResponse>().response.prev_kv();
   EXPECT_EQ(previous.value().size(), 300'000U);
   EXPECT_EQ(previous.version(), 1);
-  EXPECT_FALSE(slow.is_stalled());
-  EXPECT_TRUE(stalled.is_stalled());
+  env.pass(4 * memory->limits().stall_timeout);
+  run();
+  EXPECT_TRUE(slow.answered<pb::PutResponse>().status.ok());
+  EXPECT_EQ(stalled.answered<pb::PutResponse>().status, rpc::response_expired());
 }
 
 TEST_F(LargeResponses, ToADeletionAreReadByTheWorkerEvenAfterACompaction) {

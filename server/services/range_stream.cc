@@ -1,12 +1,13 @@
 // KV.RangeStream sends a range in parts, which all belong to the same revision. Each part takes
 // three steps:
 //
-//     event loop: wait for the client -> applier: check the permission -> worker: read and send
+//     event loop: wait for the client -> applier: pin the index -> worker: read and send
 //
-// The stream holds a view of the store, so a compaction does not end it. But the view keeps
-// compacted changes on the disk, so a stalled client does (Reply::reserve()).
+// The stream holds nothing of the store while it waits, so its client may be as slow as it likes.
+// As in etcd, it fails if its revision is compacted meanwhile.
 #include "server/services/services.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -43,15 +44,27 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
         identity_(std::move(identity)),
         request_(std::move(request)) {}
 
-  // Sends the next part when the client has room, or when a part of this size has its permit.
-  void wait(std::size_t part_bytes = 0) {
+  // Sends the next part when the client has room.
+  void wait_for_room() {
+    release_store();
+    reply_.when_room([self = shared_from_this()] { self->send_next_part(); });
+  }
+
+ private:
+  void wait_for_permit(std::size_t part_bytes) {
+    release_store();
     reply_.reserve(part_bytes, [self = shared_from_this()](rpc::Permit permit) {
       self->permit_ = std::move(permit);
       self->send_next_part();
     });
   }
 
- private:
+  void release_store() {
+    if (std::exchange(view_, nullptr)) {
+      reader_->unpin();
+    }
+  }
+
   void send_next_part() {
     const bool is_local = reader_ != nullptr || request_.serializable();
     read_store_as(context_, is_local ? Freshness::kLocal : Freshness::kLinearizable, identity_,
@@ -67,7 +80,7 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
 
   // Runs on the applier.
   void prepare_part(const ClientIdentity& identity, kv::Store& store) {
-    const rpc::Status status = reader_ ? check_again(identity, store) : open(identity, store);
+    const rpc::Status status = reader_ ? resume(identity, store) : open(identity, store);
     if (!status.ok()) {
       reply_.finish(status);
       return;
@@ -87,29 +100,37 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
     reader_ = std::get<kv::RangeResponse>(outcome->response).unread;
     view_ = outcome->view;
     revision_ = outcome->revision;
-    opened_ = context_.now();
     return {};
   }
 
-  [[nodiscard]] rpc::Status check_again(const ClientIdentity& identity,
-                                        const kv::Store& store) const {
+  rpc::Status resume(const ClientIdentity& identity, kv::Store& store) {
     auto refusal = store.check_access(identity.caller(), to_request(request_));
-    if (refusal == kv::StoreRefusal::kNone &&
-        context_.now() - opened_ >= limits_.age_if_compacted) {
-      refusal = store.keys().check_readable(revision_);
+    if (refusal == kv::StoreRefusal::kNone) {
+      refusal = store.keys().check_readable(reader_->revision());
     }
-    return status_of(refusal);
+    if (refusal != kv::StoreRefusal::kNone) {
+      return status_of(refusal);
+    }
+    auto view = store.view();
+    if (!view) {
+      return context_.backend.report_store_failure(view.error());
+    }
+    view_ = std::move(view->engine);
+    reader_->repin(store.keys().pin());
+    return {};
   }
 
   // Reads as many pairs as fit into a part, and sends them. Runs on the worker.
   void read_part() {
     QUORATE_ASSERT(reader_ != nullptr && view_ != nullptr);
+    // The next part finds the unread keys again, so this one looks only a little ahead.
+    constexpr std::size_t kKeysPerStep = 128;
     while (!reader_->has_found_all() && reader_->unread_pairs() < limits_.part_keys &&
-           !reply_.over()) {
-      reader_->find();
+           reader_->unread_bytes() < limits_.part_bytes && !reply_.over()) {
+      reader_->find(std::min(kKeysPerStep, limits_.part_keys));
     }
     if (reply_.over() || (!permit_ && !reply_.has_room())) {  // other calls may have used the room
-      wait();
+      wait_for_room();
       return;
     }
     const kv::RangeReader before = *reader_;
@@ -131,14 +152,14 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
     }
     if (const std::size_t bytes = message.ByteSizeLong(); !reply_.try_reserve(bytes, permit_)) {
       *reader_ = before;  // the part has a huge value, and must not wait in memory
-      wait(bytes);
+      wait_for_permit(bytes);
       return;
     }
     reply_.send(rpc::encode(message), std::move(permit_));
     if (is_last) {
       reply_.finish({});
     } else {
-      wait();
+      wait_for_room();
     }
   }
 
@@ -148,12 +169,11 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
   const rpc::Reply reply_;
   const std::shared_ptr<const ClientIdentity> identity_;
   const pb::RangeRequest request_;
-  rpc::Permit permit_;  // for the next part
+  rpc::Permit permit_;                            // for the next part
+  std::shared_ptr<const kv::EngineReader> view_;  // null while the stream waits
   // The first part sets these fields.
   std::shared_ptr<kv::RangeReader> reader_;
-  std::shared_ptr<const kv::EngineReader> view_;
   std::int64_t revision_ = 0;
-  Instant opened_;
 };
 
 class RangeStream final : public rpc::StreamHandler<pb::RangeRequest, pb::RangeStreamResponse> {
@@ -174,7 +194,7 @@ class RangeStream final : public rpc::StreamHandler<pb::RangeRequest, pb::RangeS
       return;
     }
     std::make_shared<RangeCursor>(context_, worker_, call().reply(), std::move(identity), request)
-        ->wait();
+        ->wait_for_room();
   }
 
   ServiceContext& context_;

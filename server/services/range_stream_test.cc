@@ -135,39 +135,38 @@ TEST_F(RangeStreamTest, TheStreamStopsWhenItsClientLeaves) {
   EXPECT_EQ(stream.sent().size(), 1U);
 }
 
-TEST_F(RangeStreamTest, ACompactionDoesNotChangeASlowStream) {
+TEST_F(RangeStreamTest, AWaitingStreamLetsACompactionFreeTheIndexAndThenFails) {
   put_keys(2500, 1000);
-  const std::string before = whole_range();
   TestCall stream{""};
-  auto handler = begin(stream);
+  const auto handler = begin(stream);
   ASSERT_FALSE(stream.is_finished());
   delete_and_compact();
-  EXPECT_GT(keys_after_cleaning(), 1U);
-  read_rest(stream);
-  EXPECT_TRUE(merged_parts(stream) == before);
-  handler.reset();
   EXPECT_EQ(keys_after_cleaning(), 1U);
+  read_rest(stream);
+  EXPECT_EQ(end_of(stream), status_of(kv::StoreRefusal::kCompacted));
 }
 
-TEST_F(RangeStreamTest, AStalledStreamEndsAndReleasesItsView) {
+TEST_F(RangeStreamTest, ACompactionUpToItsRevisionDoesNotChangeAStream) {
+  put_keys(2500, 1);
+  put_keys(2500, 1000);
+  request.set_limit(2400);
+  const std::int64_t revision = backend.store().keys().revision();
+  const std::string before = whole_range();
+  TestCall stream{""};
+  const auto handler = begin(stream);
+  propose(kv::DeleteRangeRequest{"k2", "k3"});
+  propose(kv::PutRequest{"k9new", ""});
+  propose(kv::CompactRequest{revision});
+  keys_after_cleaning();
+  read_rest(stream);
+  EXPECT_TRUE(merged_parts(stream) == before);
+}
+
+TEST_F(RangeStreamTest, ASlowClientIsNotStalled) {
   put_keys(4, kPart);
   TestCall stream{""};
   const auto handler = begin(stream);
-  delete_and_compact();
-  EXPECT_GT(keys_after_cleaning(), 1U);
-  EXPECT_TRUE(stream.is_stalled());
-  stream.hang_up();
-  EXPECT_EQ(keys_after_cleaning(), 1U);
-}
-
-TEST_F(RangeStreamTest, AnOldStreamFailsIfItsRevisionIsCompacted) {
-  put_keys(3, kPart);
-  TestCall stream{""};
-  const auto handler = begin(stream);
-  delete_and_compact();
-  now += std::chrono::minutes{10};
-  read_rest(stream);
-  EXPECT_EQ(end_of(stream), status_of(kv::StoreRefusal::kCompacted));
+  EXPECT_FALSE(stream.is_stalled());
 }
 
 TEST_F(RangeStreamTest, EachPartNeedsPermission) {

@@ -35,6 +35,8 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
                .peers_use_tls = parts.peers_use_tls,
                .on_anonymous_refusal = parts.on_anonymous_refusal,
                .dropped_log_lines = parts.dropped_log_lines},
+      response_memory_(
+          std::make_shared<rpc::ResponseMemory>(settings.responses, parts.on_slow_client)),
       lessor_(loop, backend, settings.leases),
       queues_(loop, backend),
       histories_(env),

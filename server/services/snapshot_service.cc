@@ -123,9 +123,12 @@ bool SnapshotStreams::send(const std::shared_ptr<SnapshotStream>& stream) {
   response.set_remaining_bytes(stream->writer.done() ? 0 : stream->writer.bytes() - sent_bytes);
   response.set_version(context_.settings.emulated_etcd_version);
   const rpc::Reply& reply = stream->reply;
-  const bool has_room = stream->permit || reply.has_room();
-  if (!has_room || !reply.try_reserve(response.ByteSizeLong(), stream->permit)) {
-    reply.reserve(has_room ? response.ByteSizeLong() : 0, [this, stream](rpc::Permit permit) {
+  if (!stream->permit && !reply.has_room()) {
+    reply.when_room_unless_stalled([this, stream] { mailbox_.put(stream, *actor_); });
+    return false;
+  }
+  if (!reply.try_reserve(response.ByteSizeLong(), stream->permit)) {
+    reply.reserve(response.ByteSizeLong(), [this, stream](rpc::Permit permit) {
       stream->permit = std::move(permit);
       mailbox_.put(stream, *actor_);
     });

@@ -25,11 +25,11 @@ KEYS_PER_MIB = MIB // len(VALUE)
 class Call:
     """A gRPC call on its own connection. Its client accepts only 64 KB until responses() is called."""
 
-    def __init__(self, member, name, **fields):
+    def __init__(self, member, name, source="127.0.0.1", **fields):
         self.method = METHODS[name]
         message = self.method.request(**fields).SerializeToString()
         body = struct.pack(">BI", 0, len(message)) + message
-        self.socket = socket.create_connection((member.host, member.client_port), TIMEOUT)
+        self.socket = socket.create_connection((member.host, member.client_port), TIMEOUT, (source, 0))
         self.socket.sendall(PREFACE)
         self.socket.recv(1, socket.MSG_PEEK)  # the member has sent its settings, which the next frame acknowledges
         self.socket.sendall(frame(SETTINGS, 1, 0) + frame(HEADERS, END_HEADERS, 1, grpc_head(name.replace(".", "/")))
@@ -141,6 +141,38 @@ def test_writes_whose_responses_wait_for_memory_hold_up_no_small_request(cluster
             until(lambda: member.metric("etcd_debugging_mvcc_current_revision") == before + count)
         assert member.get("missing") is None
         assert stalled and not any(each.done() for each in writes), "the small request has waited for the queue"
+
+
+def test_frozen_lists_delay_other_clients_only_if_their_responses_do_not_fit(cluster):
+    """The large list waits for one stall timeout, which is 30 s."""
+    member = cluster.start_single("--memory-budget=256MiB")
+    fill(member, range(30 * KEYS_PER_MIB), KEYS_PER_MIB)
+    frozen = [Call(member, "KV.Range", "127.0.0.2", **keys_of(30)) for _ in range(50)]
+    until(lambda: member.metric("quorate_responses_waiting") == len(frozen) - 1, "the frozen lists wait")
+
+    def listed_pairs(size, source):
+        with contextlib.closing(Call(member, "KV.Range", source, **keys_of(size)).responses()) as responses:
+            return len(next(responses).kvs)
+
+    for source in "127.0.0.2", "127.0.0.3":
+        assert listed_pairs(5, source) == 5 * KEYS_PER_MIB
+    assert member.metric("quorate_responses_waiting") == len(frozen) - 1
+    assert listed_pairs(30, "127.0.0.3") == 30 * KEYS_PER_MIB
+    assert member.metric("quorate_responses_waiting") >= len(frozen) - 3
+    assert '"large responses wait for a slow client","client":"127.0.0.2"' in member.log()
+
+
+def test_waiting_lists_and_streams_let_a_compaction_free_the_index(cluster):
+    member = cluster.start_single("--memory-budget=256MiB")
+    fill(member, range(30 * KEYS_PER_MIB), KEYS_PER_MIB)
+    slow = [Call(member, name, **keys_of(30)) for name in ("KV.Range", "KV.Range", "KV.RangeStream")]
+    slow.append(Call(member, "Maintenance.Snapshot"))
+    wait_until_nothing_more_is_sent(member)
+    put_without_values(member, [b"x%05d" % number + bytes(2000) for number in range(5000)])
+    member.call("kv/deleterange", key=encoded("x"), range_end=encoded("y"))
+    member.call("kv/compaction", revision=member.put("last", "")["header"]["revision"], physical=True)
+    until(lambda: member.metric("quorate_index_memory_bytes") < 2 * MIB, "the index is small again")
+    assert any(each.remaining_bytes == 0 for each in slow[-1].responses())
 
 
 def put_without_values(member, keys, lease=0):
@@ -350,6 +382,10 @@ def test_a_full_index_raises_nospace_while_the_member_can_still_recover(cluster,
     member.start()
     assert member.call("kv/range", key=encoded("k"), range_end=encoded("l"), limit=10)["kvs"]
     assert "fills the memory" in member.try_call("kv/put", key=encoded("k"))[1]["message"]
+    all_keys = {"key": b"k", "range_end": b"l"}
+    stalled = [Call(member, "Watch.Watch", create_request={**all_keys, "start_revision": 2}) for _ in range(40)]
+    stalled.append(Call(member, "KV.Range", **all_keys, limit=200_000))
+    wait_until_nothing_more_is_sent(member)
     until(lambda: member.try_call("kv/deleterange", key=encoded("k"), range_end=encoded("l"))[0] == 200, "the keys are deleted")
     revision = member.put("compact_rev_key", "1")["header"]["revision"]
     member.call("kv/compaction", revision=revision, physical=True)

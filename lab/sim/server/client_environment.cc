@@ -38,7 +38,8 @@ std::weak_ptr<Exchange> ClientEnvironment::ask_as(const std::string& token,
        [weak](const rpc::Status& status) {
          if (const auto open = weak.lock()) {
            const bool unknown = status == server::status_of(server::fault::kTimedOut) ||
-                                status == rpc::stalled_client();
+                                status == rpc::stalled_client() ||
+                                status == rpc::response_expired();
            open->end(status.ok() ? Fate::kDone : unknown ? Fate::kUnknown : Fate::kRefused, status);
          }
        }});

@@ -57,13 +57,12 @@ void lower_read_limits(LimitLowering lower, server::ServiceSettings& limits) {
   lower.milliseconds(limits.responses.stall_timeout, 50, 500);
   limits.responses.memory_with_index = UINT64_MAX;  // a tiny budget would refuse most responses
 
-  lower.number(limits.long_reads.waiting_reads, 1, 8);
+  lower.number(limits.long_reads.interleaved_comparisons, 1, 8);
   lower.bytes(limits.long_reads.piece_bytes);
   lower.number(limits.long_reads.short_readers, 1, 3);
 
   lower.number(limits.range_streams.part_keys, 1, 8);
   lower.bytes(limits.range_streams.part_bytes);
-  lower.milliseconds(limits.range_streams.age_if_compacted, 0, 2000);
 
   lower.number(limits.backups.message_bytes, 1000, 20'000);
   lower.number(limits.backups.streams, 1, 2);

@@ -41,7 +41,8 @@ SimulatedExchange::~SimulatedExchange() { cancel(); }
 
 // Reports the call to the statistics of the method, as the HTTP server does.
 void SimulatedExchange::begin(const rpc::Method& method) {
-  line_->method = method.path;
+  method_ = method.path;
+  client_ = std::to_string(world_.random().below(3));
   metadata_.needs_leader = method.server_streams && world_.random().one_in(3);
   rpc::MethodCounts::add(method.counts->started, 1);
   on_end([this, counts = method.counts, began = world_.now()](rpc::Code code) {
@@ -132,7 +133,7 @@ void SimulatedExchange::check_progress() {
 void SimulatedExchange::on_reply(rpc::ReplyPart part) {
   if (const auto* message = std::get_if<rpc::Message>(&part)) {
     QUORATE_ASSERT(message->permit || !post_->memory().needs_permit(message->bytes.size()),
-                   std::string{line_->method} + " sends a large message without a permit");
+                   std::string{method_} + " sends a large message without a permit");
     if (message->permit) {
       line_->begin_sending(message->permit);
     }

@@ -402,13 +402,10 @@ std::unique_ptr<kv::Store> SimulatedServer::make_store(const StoreSettings& sett
 
 Result<std::unique_ptr<server::ClientPort>> SimulatedServer::open_port(
     const server::ServerConfig& /*config*/, const rpc::Router& router, tls::TlsPort* /*tls*/) {
-  const auto on_overload = [&shared = shared_,
-                            refuses_reads = refuses_reads_](std::string_view path) {
-    // The simulated clients are too few to overload a member, except for its queues of long reads,
+  const auto on_overload = [&shared = shared_](std::string_view path) {
+    // The simulated clients are too few to overload a member, except for its queue of scans,
     // and the log of a leader whose store applies nothing.
-    const bool is_read = path.ends_with("/Range") || path.ends_with("/Txn");
-    if (!(is_read && refuses_reads) && !path.ends_with("/Usage") &&
-        shared.stalled_store == nullptr) {
+    if (!path.ends_with("/Usage") && shared.stalled_store == nullptr) {
       shared.note("a member answers " + std::string{path} + " with `too many requests`");
     }
   };
@@ -448,7 +445,6 @@ void SimulatedServer::adjust_settings(server::ServiceSettings& limits) {
   limits.watches.checks_invariants = true;
   if (setup_.draws_settings) {
     draw_limits(machine_.random(), limits);
-    refuses_reads_ = limits.responses.small_bytes < rpc::ResponseLimits{}.small_bytes;
   }
 }
 

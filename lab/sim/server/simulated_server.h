@@ -195,7 +195,6 @@ class SimulatedServer final : public simenv::Program,
   const std::shared_ptr<env::Notification> started_ = env_.make_notification();
   bool needs_identity_ = false;  // the member joins, and no other member has reported its id yet
   bool is_stopping_ = false;
-  bool refuses_reads_ = false;  // the member has so little memory for long reads that they queue up
   std::optional<Duration> downtime_;           // set by restart()
   SimulatedConnection* connection_ = nullptr;  // the member owns it
   std::function<void(const Error&)> on_store_fault_;
