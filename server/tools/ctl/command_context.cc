@@ -86,7 +86,16 @@ client::ClientOptions Context::options(const std::vector<std::string>& endpoints
   for (const std::string& endpoint : endpoints) {
     options.endpoints.push_back(address_of(endpoint));
   }
-  options.layer = uses_tls(arguments_, endpoints) ? tls_layer(arguments_) : env::StreamLayer{};
+  if (!uses_tls(arguments_, endpoints)) {
+    options.advice_on_refusal =
+        "; if it requires TLS, as under kubeadm, give --endpoints with https://, --cacert, --cert "
+        "and --key";
+  } else {
+    options.layer = tls_layer(arguments_);
+    if (arguments_.text("cert").empty() || arguments_.text("cacert").empty()) {
+      options.advice_on_refusal = "; with https://, you may need all of --cacert, --cert and --key";
+    }
+  }
   options.dial_timeout = arguments_.duration("dial-timeout");
   // The interval of pings has a minimum, because a server closes the connection of a client that
   // pings it too often.

@@ -35,6 +35,17 @@ EndpointConnection::EndpointConnection(env::Actor& actor, env::TimerWheel& wheel
 
 EndpointConnection::~EndpointConnection() { close("the client was closed"); }
 
+void EndpointConnection::opened() {
+  has_opened_ = true;
+  owner_.connection_changed();
+}
+
+void EndpointConnection::closed(const Error& error) {
+  const bool is_refusal = !session_->is_ready() &&
+                          (has_opened_ || error.message.find("certificate") != std::string::npos);
+  close(error.message + (is_refusal ? options_.advice_on_refusal : ""));
+}
+
 void EndpointConnection::received(std::string_view bytes) {
   if (is_closed_) {
     return;
@@ -61,8 +72,8 @@ void EndpointConnection::flush() {
   if (!is_closed_ && session_->is_over()) {
     const std::string& words = session_->shutdown_reason();
     if (!session_->is_ready()) {
-      close(fmt::format("{}: the server does not support HTTP/2, or it requires TLS (https://)",
-                        peer_));
+      close(fmt::format("{}: the server does not speak HTTP/2 on this connection{}", peer_,
+                        options_.advice_on_refusal));
     } else {
       close(fmt::format("{}: the server closed the connection{}{}", peer_,
                         words.empty() ? "" : ": ", words));

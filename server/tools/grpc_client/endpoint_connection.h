@@ -39,6 +39,8 @@ struct ClientOptions {
   std::size_t max_queued_bytes = std::size_t{1} << 20U;
   GrpcSession::SessionOptions session;
   env::StreamLayer layer;  // adds TLS to the connections
+  // Follows the error if a server accepts the connection, but refuses to speak on it.
+  std::string advice_on_refusal;
 };
 
 // The functions of the client that its connections call.
@@ -71,10 +73,10 @@ class EndpointConnection final : private env::StreamEvents {
   void flush();
 
  private:
-  void opened() override { owner_.connection_changed(); }
+  void opened() override;
   void received(std::string_view bytes) override;
   void drained() override { owner_.connection_changed(); }
-  void closed(const Error& error) override { close(error.message); }
+  void closed(const Error& error) override;
   void close(const std::string& why);
   void check_alive();
 
@@ -86,6 +88,7 @@ class EndpointConnection final : private env::StreamEvents {
   std::unique_ptr<env::Stream> stream_;
   Instant received_at_;
   bool ping_sent_ = false;  // a ping is not yet answered
+  bool has_opened_ = false;
   bool is_closed_ = false;
   std::string why_;
   env::CallbackTimer dial_alarm_;
