@@ -165,6 +165,9 @@ class Model:
         return self._send("kv/deleterange", {"key": encoded(prefix), "range_end": encoded(prefix + "\x7f")},
                           deleted={key for key in self.state if key.startswith(prefix)})
 
+    def delete_key(self, key):
+        return self._send("kv/deleterange", {"key": encoded(key)}, deleted={key} & set(self.state))
+
     def revoke(self, lease):
         del self.leases[lease]
         return self._send("lease/revoke", {"ID": lease}, deleted={key for key in self.state if self.state[key].lease == lease})

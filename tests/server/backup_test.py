@@ -720,10 +720,10 @@ def test_the_commands_warn_of_times_that_are_only_those_of_a_late_arrival(model,
         assert "the recorder was behind" in run(*backup.words(*words), input="").stderr, words
 
 
-def object_of(kind, is_marked=False):
+def object_of(kind, is_marked=False, version="v1", spec=None, **metadata):
     """Returns an object as an API server with --storage-media-type=application/json stores it."""
-    metadata = {"deletionTimestamp": "2027-01-01T00:00:00Z"} if is_marked else {}
-    return json.dumps({"kind": kind, "apiVersion": "v1", "metadata": metadata}, separators=(",", ":"))
+    metadata |= {"deletionTimestamp": "2027-01-01T00:00:00Z"} if is_marked else {}
+    return json.dumps({"kind": kind, "apiVersion": version, "metadata": metadata, "spec": spec}, separators=(",", ":"))
 
 
 SHOP = [f"/k8s/{key}" for key in ("namespaces/shop", "services/specs/shop/web", "example.com/widgets/shop/a", "pods/shop/a")]
@@ -755,7 +755,7 @@ def test_the_printed_command_brings_back_a_namespace_from_before_its_marking(mod
     for key in *NOT_SHOP, *SHOP[1:]:
         model.delete(key)
     assert "still deleting the namespace shop" in printed_command().stderr and state_of(model.member) == model.state
-    model.delete(SHOP[0])
+    model.delete_key(SHOP[0])
     backup.wait_for(model.revision)
     assert "marked 1 of these" in run(*backup.words("undo", "--namespace=shop", f"--as-of={marking}"), input="").stderr
     assert "no longer exists" in run(*backup.words("undo", "/k8s/pods/", f"--as-of={marking}"), input="").stderr
@@ -770,14 +770,14 @@ def test_undo_names_a_secret_that_was_replaced_or_is_deleted_again(model, backup
     backup.begin([model.member])
     create_shop(model)
     replaced, collected = "/k8s/secrets/shop/replaced", "/k8s/secrets/shop/collected"
-    before = model.put_all({replaced: object_of("Secret"), collected: object_of("Secret")})
+    before = model.put_all({replaced: object_of("Secret", uid="old"), collected: object_of("Secret")})
     model.delete("/k8s/secrets/shop/")
     backup.wait_for(model.put(replaced, object_of("Secret")))
     words = backup.words("undo", "--namespace=shop", f"--as-of={before}", "--yes")
     with background(*words, stderr=subprocess.PIPE) as undo:
         until(lambda: model.member.call("kv/deleterange", key=encoded(collected)).get("deleted"))
         warnings, _, error = undo.communicate()[1].partition("Error: ")
-    assert undo.returncode == 1 and f"{replaced} was created again" in warnings and collected in error
+    assert undo.returncode == 1 and replaced in warnings and replaced in error and collected in error
 
 
 @with_both
@@ -798,12 +798,179 @@ def test_undo_takes_its_values_from_an_ordinary_snapshot(cluster, model, quorate
     assert undo("--namespace=shop", answer="yes\n").returncode == 0
     del expected[NOT_SHOP[1]]
     assert values_of(state_of(model.member)) == expected
-    assert "is a file" in undo("/k8s/", "--as-of=2").stderr
+    assert "is a file" in undo("/k8s/", "--history=any").stderr
 
     replace_data(model.member)
     for key in NOT_SHOP * 4:
         model.member.put(key, "of another cluster")
     assert "another cluster" in undo("--namespace=shop").stderr
+
+
+class Saved:
+    """Runs commands with a snapshot of the model's member."""
+
+    def __init__(self, model, quorate, folder):
+        self.model, self.quorate, self.file = model, quorate, folder / "saved.db"
+
+    def save(self):
+        self.model.member.etcdctl("snapshot", "save", self.file)
+
+    def run(self, verb, *words):
+        connection = [f"--endpoints={self.model.member.client_url}"] if verb == "undo" else []
+        return run(self.quorate, "backup", verb, self.file, *connection, *words, input="")
+
+    def printed_words(self, *flags):
+        """Returns the arguments of the last undo that `deletions` prints."""
+        return shlex.split(re.findall(r"quorate backup undo \S+ (.*)", self.run("deletions", *flags).stdout)[-1])
+
+
+@pytest.fixture
+def saved(model, quorate, folder):
+    return Saved(model, quorate, folder)
+
+
+def delete_shop(model, keys=tuple(SHOP[1:])):
+    marking = model.put(SHOP[0], object_of("Namespace", is_marked=True))
+    for key in *keys, SHOP[0]:
+        model.delete_key(key)
+    return marking
+
+
+@with_both
+def test_a_snapshot_from_after_the_mistake_is_enough(cluster, model, saved):
+    create_shop(model)
+    model.compact(compacted := model.revision - 1)
+    expected = values_of(model.state)
+    marking = delete_shop(model)
+    saved.save()
+    found = saved.run("deletions")
+    assert found.stdout.startswith(f"Revision {marking}: namespace shop was deleted") and "compacted" in found.stderr
+    assert json.loads(saved.run("deletions", "-w=json").stdout)["from"] is None
+    assert saved.run("changes", SHOP[1]).stdout.splitlines()[-1].split()[:3] == ["-", str(marking + 1), "DELETE"]
+    for flag, error in ((f"--as-of={compacted - 1}", "was compacted"), ("--as-of=10m", "has no times"),
+                        ("--as-of=999", "ends at revision"), ("--yes", "`quorate backup deletions` finds")):
+        assert error in saved.run("undo", "--namespace=shop", flag).stderr
+    done = saved.run("undo", *saved.printed_words(), "--yes")
+    assert (done.returncode, done.stderr) == (0, "") and "1970" not in done.stdout
+    assert values_of(state_of(model.member)) == expected
+
+
+def test_the_commands_warn_if_a_compaction_has_removed_the_start_of_a_deletion(model, saved):
+    model.put_all({f"/app/{number:02}": "v" for number in range(40)})
+    deletions = [model.delete(f"/app/{number:02}") for number in range(40)]
+    model.compact(deletions[9])
+    saved.save()
+    for done in saved.run("deletions"), saved.run("undo", *saved.printed_words()):
+        assert f"may have begun before revision {deletions[9]}" in done.stderr
+
+
+@with_etcd_at_night
+def test_a_recorder_that_starts_after_the_mistake_uses_the_history_in_its_first_snapshot(cluster, model, backup, restores):
+    create_shop(model)
+    model.compact(first := model.revision - 1)
+    expected = values_of(model.state)
+    marking = delete_shop(model)
+    backup.begin([model.member])
+    backup.wait_for(model.revision)
+    backup.wait_for(later := model.put("later", "v"))
+    assert backup.intervals() == [[(first, later)]]
+    restores.check_at(model, first, marking)
+    times = {each["revision"]: each["time"] for each in map(json.loads, backup.do("changes", "--from=1h", "-w=json").splitlines())}
+    assert times[marking] is None and times[later]
+    command, = re.findall(r"^Revision .*?quorate (backup undo [^\n]*)", backup.do("deletions", "--from=1h"), re.S)
+    done = run(backup.program, *shlex.split(command), *backup.connection, "--yes")
+    assert done.stderr == "" and values_of(state_of(model.member)) == expected | {"later": "v"}
+
+
+def left_out_by(done):
+    return dict(re.findall(r"Left out: (\S+), because (.*)", done.stdout))
+
+
+def test_undo_leaves_out_controlled_pods_and_retired_versions(model, saved):
+    def definition(*versions):
+        return object_of("CustomResourceDefinition", spec={"versions": [{"name": each} for each in versions]})
+
+    def owned_by(uid, **owner):
+        return {"ownerReferences": [{"uid": uid, **owner}]}
+
+    widgets = "/k8s/apiextensions.k8s.io/customresourcedefinitions/widgets.example.com"
+    harmful = {"/k8s/pods/shop/controlled": object_of("Pod", uid="pod", **owned_by("set", controller=True)),
+               "/k8s/persistentvolumeclaims/shop/ephemeral": object_of("PersistentVolumeClaim", **owned_by("pod")),
+               "/k8s/example.com/widgets/shop/old": object_of("Widget", version="example.com/v1alpha1")}
+    create_shop(model)
+    model.put_all(harmful | {widgets: definition("v1alpha1", "v1"), "/k8s/pods/shop/bare": object_of("Pod", **owned_by("map")),
+                             "/k8s/pods/shop/encrypted": "k8s:enc:aescbc:v1:key:data"})
+    saved.save()
+    for prefix in "/k8s/pods/", "/k8s/persistentvolumeclaims/", "/k8s/example.com/widgets/", widgets:
+        model.delete(prefix)
+    assert len(left_out_by(saved.run("undo", "/k8s/"))) == 2, "the restored definition has the version"
+    model.put(widgets, definition("v1"))
+    done = saved.run("undo", "--namespace=shop", "--yes")
+    assert done.returncode == 0 and left_out_by(done).keys() == harmful.keys()
+    assert "lacks the version v1alpha1" in done.stderr and "second pod" in done.stderr
+    assert {key for key in state_of(model.member) if "/pods/" in key or "/widgets/" in key} == {
+        "/k8s/pods/shop/a", "/k8s/pods/shop/bare", "/k8s/pods/shop/encrypted", "/k8s/example.com/widgets/shop/a"}
+
+
+def test_only_the_state_just_before_the_deletion_has_jobs_and_needs_no_warning_of_permissions(model, saved):
+    jobs, revoked, kept = ["/k8s/cronjobs/shop/daily", "/k8s/jobs/shop/once"], "/k8s/roles/shop/revoked", "/k8s/roles/shop/kept"
+    create_shop(model)
+    older = model.put_all({key: object_of("Other") for key in (*jobs, revoked, kept)})
+    model.delete(revoked)
+    model.put("/k8s/configmaps/shop/new", object_of("Other"))
+    delete_shop(model, [*SHOP[1:], *jobs, kept])
+    saved.save()
+    exact = saved.run("undo", *saved.printed_words())
+    assert not left_out_by(exact) and "Warning" not in exact.stderr
+    stale = saved.run("undo", "--namespace=shop", f"--as-of={older}")
+    assert list(left_out_by(stale)) == jobs and re.search(f"become valid again.*\n  {kept}\n  {revoked}", stale.stderr)
+    assert "as of revision %d: 1\n" % older in saved.run("undo", "/k8s/cronjobs/", f"--as-of={older}").stdout
+
+
+def test_a_plan_counts_by_namespace(model, saved):
+    create_shop(model)
+    saved.save()
+    for key in SHOP[1], SHOP[3], NOT_SHOP[1], NOT_SHOP[3]:
+        model.delete(key)
+    done = saved.run("undo", "/k8s/")
+    assert re.search(r"By namespace:\n +2  shop\n +1  shop2\n", done.stdout) and "2 namespaces" in done.stderr
+
+
+def test_undo_fails_only_for_claims_and_secrets_that_someone_else_has_created_anew(model, saved):
+    claim, secret = "/k8s/persistentvolumeclaims/shop/", "/k8s/secrets/shop/"
+    old = {claim + name: object_of("PersistentVolumeClaim", uid=name) for name in ("restored", "replaced")}
+    old |= {secret + name: "k8s:enc:aescbc:v1:key:old" for name in ("restored", "replaced", "modified")}
+    create_shop(model)
+    model.put_all(old)
+    saved.save()
+    for prefix in claim, secret, SHOP[1]:
+        model.delete(prefix)
+    model.put_all(old | {claim + "replaced": object_of("PersistentVolumeClaim", uid="new"),
+                         secret + "replaced": "k8s:enc:aescbc:v1:key:new"})
+    model.put_all({claim + "restored": object_of("PersistentVolumeClaim", uid="restored", labels={"bound": "yes"}),
+                   secret + "modified": "k8s:enc:aescbc:v1:key:new"})
+    done = saved.run("undo", "--namespace=shop", "--yes")
+    warnings, _, error = done.stderr.partition("Error: ")
+    assert done.returncode == 1 and re.findall("/k8s/.*", error) == [claim + "replaced", secret + "replaced"]
+    assert f"{secret}modified exists again" in warnings and "/restored" not in warnings and SHOP[1] in state_of(model.member)
+    for key in claim + "replaced", secret + "replaced":
+        model.member.put(key, old[key])
+    assert saved.run("undo", "--namespace=shop", "--yes").returncode == 0
+
+
+@with_both
+def test_the_commands_name_the_flags_for_a_member_that_requires_certificates(cluster, quorate, folder):
+    ca = Certificate(folder, "ca")
+    member, = cluster.define("a", *ca.issue("member", hosts=LOCAL).flags(ca), "--client-cert-auth")
+    address = member.client_url.removeprefix("http://")
+    member.flags += [f"--listen-client-urls=https://{address}", f"--advertise-client-urls=https://{address}"]
+    member.launch()
+    (folder / "saved.db").touch()
+    for words in ("backup", "undo", folder / "saved.db", "/"), ("ctl", "get", "key"):
+        for flags in [f"--endpoints={address}"], [f"--endpoints=https://{address}", f"--cacert={ca.pem}"]:
+            error = until(lambda: (text := run(quorate, *words, *flags, "--command-timeout=1s").stderr)
+                          and "refused" not in text and text, "the member listens")
+            assert all(each in error for each in ("https://", "--cacert", "--cert", "--key")), error
 
 
 @night

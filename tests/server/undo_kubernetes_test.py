@@ -18,7 +18,7 @@ from harness.kubeadm import Client, control_plane, execute, wait_until
 from harness.pages import blocks
 
 CONTROLLERS = ("namespace,garbagecollector,deployment,replicaset,statefulset,serviceaccount,pvc-protection,pv-protection,"
-               "persistentvolume-binder")
+               "persistentvolume-binder,job")
 NAMESPACES = "/api/v1/namespaces"
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 GROUPS = {"configmaps": "/api/v1", "secrets": "/api/v1", "services": "/api/v1", "persistentvolumeclaims": "/api/v1",
@@ -131,14 +131,19 @@ class Operator:
         command, = re.findall(rf"^\$ quorate (backup {pattern})$", text, re.M)
         return command.replace("/registry/", self.root)
 
-    def printed_command(self, pattern, title):
+    def printed_command(self, pattern, title, source):
         """Runs the guide's `deletions`, and returns the last command that it prints under this title."""
         self.recorder.wait_for(self.host.read("get", "any")["header"]["revision"])
-        return re.findall(rf"{title}.*?quorate (backup undo [^\n]*)", self.run(self.guide(pattern)).stdout, re.S)[-1]
+        self.save("now.db")
+        command = self.guide(pattern).replace("now.db", source)
+        return re.findall(rf"{title}.*?quorate (backup undo [^\n]*)", self.run(command).stdout, re.S)[-1]
+
+    def save(self, name):
+        execute("etcdctl", *self.host.client_flags(), "snapshot", "save", self.folder / name)
 
     def undo(self, command):
         done = self.run(command, "--yes")
-        assert done.returncode == 0 and "marked" not in done.stderr and "another cluster" not in done.stderr
+        assert done.returncode == 0 and "had marked" not in done.stderr and "another cluster" not in done.stderr
         return done.stderr
 
 
@@ -151,6 +156,42 @@ def controllers(host):
             yield
         finally:
             process.kill()
+
+
+def check_that_no_harm_is_done(kubernetes, operator):
+    """Restores an old state of a namespace whose Job has run, whose definition has lost a version, and whose Secret is new."""
+    def names(kind):
+        return [each["metadata"]["name"] for each in kubernetes.items(path_of("old", kind))]
+
+    def define_gadgets(version):
+        kubernetes.create(DEFINITIONS, "gadgets.example.com", spec={
+            "group": "example.com", "scope": "Namespaced", "names": {"plural": "gadgets", "kind": "Gadget"},
+            "versions": [{"name": version, "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}]})
+        kubernetes.wait("gadgets are served", lambda: kubernetes.client.call("GET", f"/apis/example.com/{version}/gadgets"))
+
+    define_gadgets("v1alpha1")
+    kubernetes.fill("old")
+    kubernetes.create("/apis/example.com/v1alpha1/namespaces/old/gadgets", "a", apiVersion="example.com/v1alpha1", kind="Gadget")
+    jobs = "/apis/batch/v1/namespaces/old/jobs"
+    kubernetes.create(jobs, "once", spec={
+        "template": {"spec": {"restartPolicy": "Never", "containers": [{"name": "once", "image": "none"}]}}})
+    kubernetes.wait("the pods exist", lambda: len(names("pods")) == 4)
+    old_pods = names("pods")
+    operator.save("old.db")
+    kubernetes.delete(f"{NAMESPACES}/old")
+    kubernetes.delete(f"{DEFINITIONS}/gadgets.example.com")
+    define_gadgets("v1")
+    kubernetes.create(NAMESPACES, "old")
+    kubernetes.create(path_of("old", "secrets"), "shop")
+
+    done = operator.run("backup undo old.db --namespace old", "--yes")
+    assert done.returncode == 1 and done.stderr.endswith(f"{operator.root}secrets/old/shop\n")
+    kubernetes.wait("the Deployment has new pods", lambda: len(names("pods")) == 3)
+    assert not set(names("pods")) & set(old_pods) and not kubernetes.items(jobs) and names("persistentvolumeclaims") == ["data"]
+    assert kubernetes.client.call("GET", "/apis/example.com/v1/gadgets")["items"] == []
+    kubernetes.delete(path_of("old", "secrets") + "/shop")
+    assert "become valid again" in operator.undo("backup undo old.db --namespace old")
+    assert operator.undo("backup undo old.db --namespace old").count("Warning") == 3, "of the age, the version and the Job"
 
 
 @pytest.mark.night
@@ -180,25 +221,28 @@ def test_the_undone_objects_stay_after_the_controllers_have_acted(quorate, serve
         if not is_encrypted:  # the order of these objects depends on their values
             kubernetes.add_late_claims("shop")
         kubernetes.create(path_of("bank", "configmaps"), "obsolete")
-        execute("etcdctl", *host.client_flags(), "snapshot", "save", operator.folder / "last-night.db")
+        operator.save("last-night.db")
         kubernetes.delete(path_of("bank", "configmaps") + "/obsolete")  # it must not come back
         expected = kubernetes.state()
 
-        # Each mistake has the guide's commands for a folder and for a snapshot, and the title that `deletions` prints.
-        everything = r"deletions backup --from 1h"
+        # Each mistake has the guide's commands for a history and for an old snapshot, and the title that `deletions` prints.
+        everything = r"deletions now.db"
         for path, deletions, title, from_snapshot in (
                 (path_of("shop", "deployments") + "/web", r"deletions .*/deployments/.*", "1 key", r"undo last.*/deployments/.*"),
                 (f"{NAMESPACES}/shop", everything, "namespace shop was deleted", r"undo last.* --namespace shop"),
                 (f"{DEFINITIONS}/widgets.example.com", everything, "widgets.example.com was deleted", r"undo last.*/widgets/")):
-            for source in "folder", "snapshot":
+            for source in "now.db", "backup", "last-night.db":
                 kubernetes.delete(path)
                 kubernetes.let_controllers_act()
                 assert kubernetes.state() != expected
-                warnings = operator.undo(operator.printed_command(deletions, title) if source == "folder"
-                                         else operator.guide(from_snapshot))
+                warnings = operator.undo(operator.guide(from_snapshot) if source == "last-night.db"
+                                         else operator.printed_command(deletions, title, source))
                 assert ("encrypted with aescbc:v1:key1" in warnings) == is_encrypted
                 kubernetes.let_controllers_act()
-                kubernetes.wait(f"{path} is back from the {source}", lambda: kubernetes.state() == expected)
+                kubernetes.wait(f"{path} is back from {source}", lambda: kubernetes.state() == expected)
+
+        if not is_encrypted:
+            check_that_no_harm_is_done(kubernetes, operator)
 
         # A finalizer keeps the namespace from going away.
         held = path_of("shop", "configmaps")

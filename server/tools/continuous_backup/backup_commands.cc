@@ -108,6 +108,13 @@ void warn_if_behind(const Moment& moment, const Reached& reached) {
   }
 }
 
+std::string warning_of_earlier_start(std::int64_t oldest) {
+  return fmt::format(
+      "the deletion may have begun before revision {}, with which the history begins; keys that "
+      "were deleted until then come back only from an older snapshot",
+      oldest);
+}
+
 std::string largest_folders(const std::map<std::string, std::int64_t>& folders, std::size_t limit) {
   std::vector<std::pair<std::string, std::int64_t>> sorted{folders.begin(), folders.end()};
   std::ranges::stable_sort(sorted, std::greater{}, [](const auto& each) { return each.second; });

@@ -55,6 +55,8 @@ std::vector<std::string> flaws_of(const History& history);
 void warn_of_early_end(ctl::Context& context, const Interval& interval, const Moment& to);
 // Warns if the moment is a time, and a reader that has stopped there may lack earlier changes.
 void warn_if_behind(const Moment& moment, const Reached& reached);
+// Returns the warning for may_have_begun_before().
+std::string warning_of_earlier_start(std::int64_t oldest);
 // Returns a line for each of the `limit` folders with the most keys.
 std::string largest_folders(const std::map<std::string, std::int64_t>& folders, std::size_t limit);
 // Returns a path in the folder for temporary files.

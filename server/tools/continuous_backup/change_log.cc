@@ -17,7 +17,7 @@ ChangeLog::ChangeLog(env::Files& files, const History& history, recordingpb::Sam
       collected_{sample_.revision()},
       written_(collected_) {}
 
-Result<void> ChangeLog::add(mvccpb::Event event, Time time) {
+Result<void> ChangeLog::add(mvccpb::Event event, Time time, bool precedes_recording) {
   QUORATE_RETURN_IF_ERROR(checker_.add(event));
   const kv::KeyChange change = change_of(event);
   add_to_sample(sample_, change);
@@ -28,8 +28,10 @@ Result<void> ChangeLog::add(mvccpb::Event event, Time time) {
     new_leases_.insert(change.lease);
   }
   auto& arrivals = *block_.mutable_arrivals();
-  if (arrivals.empty() || arrivals.rbegin()->time() != milliseconds_of(time)) {
+  if (arrivals.empty() || arrivals.rbegin()->time() != milliseconds_of(time) ||
+      arrivals.rbegin()->precedes_recording() != precedes_recording) {
     arrivals.Add()->set_time(milliseconds_of(time));
+    arrivals.rbegin()->set_precedes_recording(precedes_recording);
   }
   *arrivals.rbegin()->add_events() = std::move(event);
   return {};

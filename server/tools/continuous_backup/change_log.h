@@ -25,7 +25,7 @@ class ChangeLog {
   // ---- These functions only collect the next block.
 
   // Adds an event of the current revision, or of the next one. Fails if a revision is missing.
-  Result<void> add(mvccpb::Event event, Time time);
+  Result<void> add(mvccpb::Event event, Time time, bool precedes_recording = false);
   // Notes that the current revision has no further events.
   void end_revision();
   // Notes that all changes that were made before `time` have at most this revision.

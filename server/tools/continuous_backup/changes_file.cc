@@ -105,7 +105,7 @@ class RangeFilter {
       reached_.complete_until =
           std::max(reached_.complete_until, time_of(arrival.complete_until()));
       for (const mvccpb::Event& event : arrival.events()) {
-        auto goes_on = visit(change_of(event), time_of(arrival.time()));
+        auto goes_on = visit(change_of(event), arrival);
         if (!goes_on || !*goes_on) {
           return goes_on;
         }
@@ -118,7 +118,8 @@ class RangeFilter {
   }
 
  private:
-  Result<bool> visit(kv::KeyChange change, Time time) {
+  Result<bool> visit(kv::KeyChange change, const Arrival& arrival) {
+    const Time time = time_of(arrival.time());
     if (change.revision.main <= reached_.revision) {
       return true;
     }
@@ -131,7 +132,7 @@ class RangeFilter {
       }
       // All changes of a revision get the time of the first one.
       current_ = change.revision;
-      current_time_ = time;
+      current_time_ = arrival.precedes_recording() ? kUnknownTime : time;
     }
     change.revision = current_;
     QUORATE_RETURN_IF_ERROR(visitor_.on_change(change, current_time_));

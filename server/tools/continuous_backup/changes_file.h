@@ -50,7 +50,7 @@ struct Reached {
 };
 
 struct ChangeVisitor {
-  // Receives each change with the time of its arrival. An error ends the reading.
+  // Receives each change with the time of its arrival, or kUnknownTime. An error ends the reading.
   std::function<Result<void>(const kv::KeyChange&, Time)> on_change;
   // Receives each block before its changes. May be empty.
   std::function<void(const recordingpb::Block&)> on_block = {};

@@ -8,8 +8,20 @@ namespace {
 
 // A burst ends if its loss has not grown for this time.
 constexpr auto kMaxPause = std::chrono::seconds{10};
+// If the times are unknown, it ends after this many revisions instead.
+constexpr std::int64_t kMaxPauseInRevisions = 200;
 // An older marking is taken for that of a stuck object, and not for a part of the burst.
 constexpr auto kMaxMarkingAge = std::chrono::minutes{10};
+
+// Returns false if the earlier time is unknown.
+bool is_more_than(Duration limit, Time earlier, Time later) {
+  return earlier != kUnknownTime && later - earlier > limit;
+}
+
+bool has_paused(const Burst& burst, std::int64_t revision, Time time) {
+  return burst.to == kUnknownTime ? revision - burst.last_revision > kMaxPauseInRevisions
+                                  : time - burst.to > kMaxPause;
+}
 
 void add_key(Burst& burst, std::string_view key) {
   std::string& prefix = burst.common_prefix;
@@ -43,9 +55,13 @@ std::string folder_of(std::string_view key) {
   return std::string{key.substr(0, (second == key.npos ? first : second) + 1)};
 }
 
+bool may_have_begun_before(std::int64_t oldest, std::int64_t revision) {
+  return oldest > kv::kFirstRevision && revision - oldest <= kMaxPauseInRevisions;
+}
+
 void BurstFinder::add(const kv::KeyChange& change, Time time) {
   follow_parents(change, time);
-  if (burst_.loss > 0 && (loss_ == 0 || time - burst_.to > kMaxPause)) {
+  if (burst_.loss > 0 && (loss_ == 0 || has_paused(burst_, change.revision.main, time))) {
     end_burst();
   }
   if (change.tombstone) {
@@ -60,7 +76,7 @@ void BurstFinder::add(const kv::KeyChange& change, Time time) {
 void BurstFinder::on_deletion(const kv::KeyChange& deletion, Time time) {
   Change start{deletion.revision.main, time};
   if (const auto marking = markings_.find(deletion.key); marking != markings_.end()) {
-    start = time - marking->second.time < kMaxMarkingAge ? marking->second : start;
+    start = is_more_than(kMaxMarkingAge, marking->second.time, time) ? start : marking->second;
     markings_.erase(marking);
   }
   later_keys_.emplace_back(deletion.key, start);
@@ -122,8 +138,8 @@ void BurstFinder::on_put_of_parent(kubernetes::Parent parent, const kv::KeyChang
   roots_.insert(parent.root);
   const auto [found, is_new] = parents_.try_emplace(std::string{put.key});
   ParentDeletion& deletion = found->second;
-  if (is_new ||
-      (is_encrypted && (deletion.growth > 0 || time - deletion.last_put > kMaxMarkingAge))) {
+  if (is_new || (is_encrypted &&
+                 (deletion.growth > 0 || is_more_than(kMaxMarkingAge, deletion.last_put, time)))) {
     deletion = {};
     deletion.burst.parent = std::move(parent);
     extend(deletion.burst, put.revision.main, time);

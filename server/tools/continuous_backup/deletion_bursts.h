@@ -40,10 +40,15 @@ struct Burst {
   bool is_finished = true;        // false if the parent still exists
 };
 
+// Returns whether a deletion at this revision may continue one that a compaction has removed.
+// `oldest` is the revision with whose state the history begins.
+[[nodiscard]] bool may_have_begun_before(std::int64_t oldest, std::int64_t revision);
+
 class BurstFinder {
  public:
   explicit BurstFinder(std::int64_t min_loss) : min_loss_(min_loss) {}
 
+  // `time` can be kUnknownTime.
   void add(const kv::KeyChange& change, Time time);
   // Returns the bursts in the order of their beginnings.
   std::vector<Burst> finish() &&;

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "server/tools/continuous_backup/backup_commands.h"
 #include "server/tools/continuous_backup/deletion_bursts.h"
+#include "server/tools/continuous_backup/plain_snapshot.h"
 #include "server/tools/ctl/progress_line.h"
 #include "server/tools/ctl/text_helpers.h"
 
@@ -75,13 +76,24 @@ int run_list(ctl::Context& context) {
 
 // ---- changes and deletions
 
-using OnChange = std::function<void(const History&, const kv::KeyChange&, Time)>;
+// Consecutive revisions: an interval of a history, or the history in a snapshot.
+struct Span {
+  std::string history;  // empty for a snapshot
+  std::int64_t oldest = 0;
+};
+using OnChange = std::function<void(const Span&, const kv::KeyChange&, Time)>;
+using OnEnd = std::function<void(const Span&)>;
+
+// Returns the time in quotes, or null.
+std::string json_of(Time time) {
+  return time == kUnknownTime ? "null" : fmt::format(R"("{}")", describe(time));
+}
 
 // Warns of the changes that have reached the recorder long after it had last been up to date.
 class LateArrivals {
  public:
   void add(std::int64_t revision, Time arrival, Time complete_until) {
-    if (arrival - complete_until <= kUsualLag) {
+    if (arrival == kUnknownTime || arrival - complete_until <= kUsualLag) {
       report();
       return;
     }
@@ -109,19 +121,37 @@ class LateArrivals {
   Time last_arrival_;
 };
 
-// Visits the changes that the arguments select, and calls `on_end` after each interval.
-void visit_selected_changes(ctl::Context& context, const server::OnProgress& progress,
-                            const OnChange& on_change,
-                            const std::function<void(const History&)>& on_end) {
-  ctl::check_argument_count(context, 1, 2, "give the folder, and optionally a prefix");
-  const std::string prefix = context.words().size() > 1 ? context.words()[1] : "";
+void visit_snapshot(ctl::Context& context, const std::string& prefix, const OnChange& on_change,
+                    const OnEnd& on_end) {
+  const PlainSnapshot snapshot{context};
+  const Moment from = moment_in(context, "from");
+  const Moment to = moment_in(context, "to");
+  snapshot.check_is_kept(to);
+  const Span span{{}, snapshot.first_revision()};
+  if (span.oldest > kv::kFirstRevision && from.revision.value_or(0) <= span.oldest) {
+    warn(fmt::format("the changes up to revision {} were compacted, and are unknown", span.oldest));
+  }
+  const std::int64_t after = std::max(span.oldest, from.revision.value_or(0) - 1);
+  snapshot.read_changes(after, to, [&](const kv::KeyChange& change) {
+    if (change.key.starts_with(prefix)) {
+      on_change(span, change, kUnknownTime);
+    }
+  });
+  on_end(span);
+}
+
+void visit_folder(ctl::Context& context, const std::string& prefix,
+                  const server::OnProgress& progress, const OnChange& on_change,
+                  const OnEnd& on_end) {
   const Moment from = moment_in(context, "from");
   const Moment to = moment_in(context, "to");
   const std::vector<History> histories = selected_histories(context, read_backup(context));
   const Interval* previous = nullptr;
   for (const Place& place : value_or_fail(find_places(histories, from, to))) {
     const Interval& interval = *place.interval;
-    if (previous != nullptr || from.is_before(interval.first_revision + 1, interval.from)) {
+    const Span span{place.history->name, interval.first_revision};
+    if (previous != nullptr ||
+        (span.oldest > kv::kFirstRevision && from.is_before(span.oldest + 1, interval.from))) {
       warn(
           fmt::format("a recording of {} begins at {}; the changes just before revision {} are "
                       "unknown",
@@ -133,7 +163,7 @@ void visit_selected_changes(ctl::Context& context, const server::OnProgress& pro
     const auto visit = [&](const kv::KeyChange& change, Time time) -> Result<void> {
       if (change.key.starts_with(prefix) && !from.is_after(change.revision.main, time)) {
         late.add(change.revision.main, time, reached.complete_until);
-        on_change(*place.history, change, time);
+        on_change(span, change, time);
       }
       return {};
     };
@@ -142,16 +172,28 @@ void visit_selected_changes(ctl::Context& context, const server::OnProgress& pro
     if (to.is_before(interval.last_revision, interval.to)) {
       warn_if_behind(to, reached);
     }
-    on_end(*place.history);
+    on_end(span);
   }
   warn_of_early_end(context, *previous, to);
 }
 
-std::string change_as_json(const History& history, const kv::KeyChange& change, Time time,
+// Visits the changes that the arguments select, and calls `on_end` after each span.
+void visit_selected_changes(ctl::Context& context, const server::OnProgress& progress,
+                            const OnChange& on_change, const OnEnd& on_end) {
+  ctl::check_argument_count(context, 1, 2, "give a folder or a snapshot, and optionally a prefix");
+  const std::string prefix = context.words().size() > 1 ? context.words()[1] : "";
+  if (reads_plain_snapshot(context)) {
+    visit_snapshot(context, prefix, on_change, on_end);
+  } else {
+    visit_folder(context, prefix, progress, on_change, on_end);
+  }
+}
+
+std::string change_as_json(const Span& span, const kv::KeyChange& change, Time time,
                            bool with_value) {
   std::string json =
-      fmt::format(R"({{"history":"{}","time":"{}","revision":{},"type":"{}","key":"{}")",
-                  history.name, describe(time), change.revision.main,
+      fmt::format(R"({{"history":"{}","time":{},"revision":{},"type":"{}","key":"{}")",
+                  span.history, json_of(time), change.revision.main,
                   change.tombstone ? "DELETE" : "PUT", absl::Base64Escape(std::string{change.key}));
   if (!change.tombstone) {
     json += fmt::format(R"(,"create_revision":{},"version":{},"lease":{},"value_size":{})",
@@ -163,10 +205,11 @@ std::string change_as_json(const History& history, const kv::KeyChange& change, 
   return json + "}";
 }
 
-std::string change_as_text(const History& /*history*/, const kv::KeyChange& change, Time time,
+std::string change_as_text(const Span& /*span*/, const kv::KeyChange& change, Time time,
                            bool with_value) {
-  std::string text = fmt::format("{}  {}  {:6}  {}", describe(time), change.revision.main,
-                                 change.tombstone ? "DELETE" : "PUT", printable(change.key));
+  std::string text =
+      fmt::format("{}  {}  {:6}  {}", time == kUnknownTime ? "-" : describe(time),
+                  change.revision.main, change.tombstone ? "DELETE" : "PUT", printable(change.key));
   if (!change.tombstone) {
     text += "  " + (with_value ? printable(change.value) : ctl::human_bytes(change.value_size));
   }
@@ -178,12 +221,12 @@ int run_changes(ctl::Context& context) {
   const bool with_values = context.arguments().on("values");
   visit_selected_changes(
       context, {},
-      [&](const History& history, const kv::KeyChange& change, Time time) {
-        if (!(std::cout << format(history, change, time, with_values) << '\n')) {
+      [&](const Span& span, const kv::KeyChange& change, Time time) {
+        if (!(std::cout << format(span, change, time, with_values) << '\n')) {
           throw ctl::CommandError{ctl::kExitIo, "the output cannot be written"};
         }
       },
-      [](const History& /*history*/) { std::cout.flush(); });
+      [](const Span& /*span*/) { std::cout.flush(); });
   return 0;
 }
 
@@ -197,8 +240,7 @@ std::string shell_word(const std::string& text) {
 }
 
 // Returns the command that brings back the state from before the burst.
-std::string undo_command_for(const std::string& folder, const History& history,
-                             const Burst& burst) {
+std::string undo_command_for(const std::string& source, const Span& span, const Burst& burst) {
   std::string keys = shell_word(burst.common_prefix);
   if (const auto& parent = burst.parent) {
     const std::string objects = shell_word(parent->prefix_of_objects());
@@ -210,29 +252,28 @@ std::string undo_command_for(const std::string& folder, const History& history,
                          shell_word(parent->name));
     }
   }
-  return fmt::format("quorate backup undo {} {} --as-of {}{} --history {}", shell_word(folder),
-                     keys, burst.first_revision - 1,
+  return fmt::format("quorate backup undo {} {} --as-of {}{}{}", shell_word(source), keys,
+                     burst.first_revision - 1,
                      burst.is_finished ? fmt::format(" --to {}", burst.last_revision) : "",
-                     history.name);
+                     span.history.empty() ? "" : " --history " + span.history);
 }
 
-std::string burst_as_json(const std::string& folder, const History& history, const Burst& burst) {
+std::string burst_as_json(const std::string& source, const Span& span, const Burst& burst) {
   return fmt::format(
-      R"({{"history":"{}","from":"{}","to":"{}","first_revision":{},"last_revision":{},)"
+      R"({{"history":"{}","from":{},"to":{},"first_revision":{},"last_revision":{},)"
       R"("deletions":{},"prefix":"{}","undo":"{}"}})"
       "\n",
-      history.name, describe(burst.from), describe(burst.to), burst.first_revision,
+      span.history, json_of(burst.from), json_of(burst.to), burst.first_revision,
       burst.last_revision, burst.deletions, absl::Base64Escape(burst.common_prefix),
-      absl::StrReplaceAll(undo_command_for(folder, history, burst),
-                          {{"\\", "\\\\"}, {"\"", "\\\""}}));
+      absl::StrReplaceAll(undo_command_for(source, span, burst), {{"\\", "\\\\"}, {"\"", "\\\""}}));
 }
 
-std::string burst_as_text(const std::string& folder, const History& history, const Burst& burst) {
+std::string burst_as_text(const std::string& source, const Span& span, const Burst& burst) {
   constexpr std::size_t kShownFolders = 5;
   std::string what = burst.deletions == 1 ? "1 key was deleted"
                                           : fmt::format("{} keys were deleted", burst.deletions);
   // Several revisions have the same time if they have reached the recorder late.
-  if (burst.to > burst.from) {
+  if (burst.from != kUnknownTime && burst.to > burst.from) {
     what += " within " + ctl::human_duration(burst.to - burst.from);
   } else if (burst.first_revision == burst.last_revision && burst.deletions > 1) {
     what += " at once";
@@ -244,9 +285,11 @@ std::string burst_as_text(const std::string& folder, const History& history, con
     what = fmt::format("{} {} deleted; {}", burst.parent->describe(),
                        burst.is_finished ? "was" : "is still being", what);
   }
-  return fmt::format("{}: {}\n{}  {}\n", describe(burst.from), what,
-                     largest_folders(burst.folders, kShownFolders),
-                     undo_command_for(folder, history, burst));
+  const std::string when = burst.from == kUnknownTime
+                               ? fmt::format("Revision {}", burst.first_revision)
+                               : describe(burst.from);
+  return fmt::format("{}: {}\n{}  {}\n", when, what, largest_folders(burst.folders, kShownFolders),
+                     undo_command_for(source, span, burst));
 }
 
 int run_deletions(ctl::Context& context) {
@@ -256,12 +299,15 @@ int run_deletions(ctl::Context& context) {
   bool has_found = false;
   visit_selected_changes(
       context, ctl::ProgressLine{},
-      [&](const History& /*history*/, const kv::KeyChange& change, Time time) {
+      [&](const Span& /*span*/, const kv::KeyChange& change, Time time) {
         finder->add(change, time);
       },
-      [&](const History& history) {
+      [&](const Span& span) {
         for (const Burst& burst : std::move(*finder).finish()) {
-          context.output().write(format(context.words()[0], history, burst));
+          context.output().write(format(context.words()[0], span, burst));
+          if (may_have_begun_before(span.oldest, burst.first_revision)) {
+            warn(warning_of_earlier_start(span.oldest));
+          }
           has_found = true;
         }
         finder = std::make_unique<BurstFinder>(at_least);
@@ -283,7 +329,7 @@ ctl::CtlCommand list_command() {
 
 ctl::CtlCommand changes_command() {
   return {"changes",
-          "<folder> [prefix]",
+          "<folder or snapshot> [prefix]",
           "Show the recorded changes",
           {kFromFlag,
            kToFlag,
@@ -295,7 +341,7 @@ ctl::CtlCommand changes_command() {
 
 ctl::CtlCommand deletions_command() {
   return {"deletions",
-          "<folder> [prefix]",
+          "<folder or snapshot> [prefix]",
           "Point out mass deletions, and deleted namespaces of Kubernetes",
           {kFromFlag,
            kToFlag,

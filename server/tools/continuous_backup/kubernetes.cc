@@ -41,6 +41,18 @@ std::string field_of(std::string_view message, int number) {
   return found.empty() ? "" : std::move(found[0]);
 }
 
+bool is_true(std::string_view message, int number) {
+  google::protobuf::UnknownFieldSet fields;
+  fields.ParseFromArray(message.data(), static_cast<int>(message.size()));
+  for (int i = 0; i < fields.field_count(); ++i) {
+    const google::protobuf::UnknownField& field = fields.field(i);
+    if (field.number() == number && field.type() == google::protobuf::UnknownField::TYPE_VARINT) {
+      return field.varint() != 0;
+    }
+  }
+  return false;
+}
+
 // Returns the ObjectMeta of a built-in object.
 std::string metadata_of(std::string_view value) {
   constexpr int kObject = 2;    // in runtime.Unknown
@@ -97,11 +109,38 @@ std::vector<std::string> parent_keys_of(std::string_view root, std::string_view 
   return parents;
 }
 
-bool holds_state(std::string_view root, std::string_view key) {
-  return key.starts_with(root) &&
-         std::ranges::any_of(
-             std::array{"persistentvolumeclaims/", "secrets/", "serviceaccounts/"},
-             [&](const char* resource) { return key.substr(root.size()).starts_with(resource); });
+bool is_custom_resource(std::string_view root, std::string_view key) {
+  const std::vector<std::string> parents = parent_keys_of(root, key);
+  return !parents.empty() && parents.back().starts_with(fmt::format("{}{}", root, kDefinitions)) &&
+         !parent_with_key(key);
+}
+
+std::string namespace_of(std::string_view root, std::string_view key) {
+  std::vector<std::string> keys = parent_keys_of(root, key);
+  keys.emplace_back(key);
+  const std::string folder = fmt::format("{}{}", root, kNamespaces);
+  return keys.front().starts_with(folder) ? keys.front().substr(folder.size()) : "";
+}
+
+Resource resource_of(std::string_view root, std::string_view key) {
+  static constexpr std::array<std::pair<std::string_view, Resource>, 10> kFolders{{
+      {"persistentvolumeclaims/", Resource::kClaim},
+      {"secrets/", Resource::kSecret},
+      {"serviceaccounts/", Resource::kServiceAccount},
+      {"roles/", Resource::kPermission},
+      {"rolebindings/", Resource::kPermission},
+      {"clusterroles/", Resource::kPermission},
+      {"clusterrolebindings/", Resource::kPermission},
+      {"jobs/", Resource::kJob},
+      {"cronjobs/", Resource::kJob},
+      {"pods/", Resource::kPod},
+  }};
+  for (const auto& [folder, resource] : kFolders) {
+    if (key.starts_with(root) && key.substr(root.size()).starts_with(folder)) {
+      return resource;
+    }
+  }
+  return Resource::kOther;
 }
 
 bool comes_with_namespace(std::string_view root, std::string_view key) {
@@ -113,10 +152,12 @@ std::optional<Ownership> ownership_of(std::string_view value) {
     constexpr int kUid = 5;
     constexpr int kOwnerReferences = 13;
     constexpr int kUidOfOwner = 4;
+    constexpr int kIsController = 6;
     const std::string metadata = metadata_of(value);
     Ownership ownership{field_of(metadata, kUid), {}};
     for (const std::string& owner : fields_of(metadata, kOwnerReferences)) {
       ownership.owner_uids.push_back(field_of(owner, kUidOfOwner));
+      ownership.has_controller |= is_true(owner, kIsController);
     }
     return ownership;
   }
@@ -128,8 +169,44 @@ std::optional<Ownership> ownership_of(std::string_view value) {
     Ownership ownership{metadata.value("uid", ""), {}};
     for (const auto& owner : metadata.value("ownerReferences", nlohmann::json::array())) {
       ownership.owner_uids.push_back(owner.value("uid", ""));
+      ownership.has_controller |= owner.value("controller", false);
     }
     return ownership;
+  } catch (const nlohmann::json::exception&) {
+    return std::nullopt;
+  }
+}
+
+Identity compare_objects(std::string_view old, std::string_view live, bool is_modified) {
+  const auto old_ownership = ownership_of(old);
+  const auto live_ownership = ownership_of(live);
+  if (old_ownership && live_ownership) {
+    return old_ownership->uid == live_ownership->uid ? Identity::kSameObject
+                                                     : Identity::kOtherObject;
+  }
+  if (old == live) {
+    return Identity::kSameObject;
+  }
+  return is_modified ? Identity::kUnknown : Identity::kOtherObject;
+}
+
+std::string version_of(std::string_view value) {
+  try {
+    const std::string group_and_version = nlohmann::json::parse(value).at("apiVersion");
+    return group_and_version.substr(group_and_version.rfind('/') + 1);
+  } catch (const nlohmann::json::exception&) {
+    return {};
+  }
+}
+
+std::optional<std::vector<std::string>> versions_in(std::string_view definition) {
+  try {
+    const auto parsed = nlohmann::json::parse(definition);
+    std::vector<std::string> versions;
+    for (const auto& version : parsed.at("spec").at("versions")) {
+      versions.push_back(version.at("name"));
+    }
+    return versions;
   } catch (const nlohmann::json::exception&) {
     return std::nullopt;
   }

@@ -31,9 +31,31 @@ struct Parent {
 std::optional<Parent> parent_with_key(std::string_view key);
 // Returns the keys of the namespace and of the definition to which an object belongs, if any.
 std::vector<std::string> parent_keys_of(std::string_view root, std::string_view key);
-// Returns whether the key is that of a claim, a Secret or a ServiceAccount. If such an object is
-// missing, a controller may create an empty one in its place.
-[[nodiscard]] bool holds_state(std::string_view root, std::string_view key);
+[[nodiscard]] bool is_custom_resource(std::string_view root, std::string_view key);
+// Returns the namespace of an object, or the name of a namespace. Empty for other keys.
+std::string namespace_of(std::string_view root, std::string_view key);
+
+// The kinds of objects that an undo treats in a special way.
+enum class Resource : std::uint8_t {
+  kOther,
+  kClaim,
+  kSecret,
+  kServiceAccount,
+  kPermission,  // a role or a binding
+  kJob,         // also a CronJob
+  kPod,
+};
+// `key` may also be a prefix that contains the folder of the resource.
+[[nodiscard]] Resource resource_of(std::string_view root, std::string_view key);
+// Returns whether a controller may create an empty object in the place of a missing one.
+[[nodiscard]] inline bool holds_state(Resource resource) {
+  return resource == Resource::kClaim || resource == Resource::kSecret ||
+         resource == Resource::kServiceAccount;
+}
+[[nodiscard]] inline bool grants_access(Resource resource) {
+  return resource == Resource::kSecret || resource == Resource::kServiceAccount ||
+         resource == Resource::kPermission;
+}
 // Returns whether a controller creates the object as soon as its namespace exists.
 [[nodiscard]] bool comes_with_namespace(std::string_view root, std::string_view key);
 
@@ -41,9 +63,23 @@ std::vector<std::string> parent_keys_of(std::string_view root, std::string_view 
 struct Ownership {
   std::string uid;
   std::vector<std::string> owner_uids;
+  bool has_controller = false;  // an owner replaces the object if it is missing
 };
 // Returns nullopt if the value is encrypted, or no object.
 std::optional<Ownership> ownership_of(std::string_view value);
+
+// What a live value has in common with an old one of the same key.
+enum class Identity : std::uint8_t { kSameObject, kOtherObject, kUnknown };
+// Compares the UIDs or, for encrypted values, the bytes. `is_modified` says whether the live key
+// was written again after its creation, which changes the bytes of the same object.
+[[nodiscard]] Identity compare_objects(std::string_view old, std::string_view live,
+                                       bool is_modified);
+
+// Returns the version of a custom resource, such as `v1`. Empty if the value is encrypted.
+std::string version_of(std::string_view value);
+// Returns the versions that a definition has, or nullopt if it is encrypted. The API server cannot
+// list a kind while one of its objects has another version.
+std::optional<std::vector<std::string>> versions_in(std::string_view definition);
 
 [[nodiscard]] bool is_object(std::string_view value);
 // Returns whether the value is encrypted, or is a namespace or a definition.

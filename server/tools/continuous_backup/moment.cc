@@ -28,7 +28,9 @@ std::optional<Time> parse_time(const char* format, std::string_view text) {
 
 }  // namespace
 
-std::string describe(Time time) { return format_time("%Y-%m-%dT%H:%M:%E3SZ", time); }
+std::string describe(Time time) {
+  return time == kUnknownTime ? "unknown" : format_time("%Y-%m-%dT%H:%M:%E3SZ", time);
+}
 
 std::string name_of(Time time) { return format_time(kNameFormat, time); }
 

@@ -16,12 +16,15 @@ using Time = std::chrono::sys_time<std::chrono::milliseconds>;
 // The end of the year 9999. A file with a later time is damaged.
 inline constexpr std::int64_t kMaxMilliseconds = 253'402'300'799'999;
 
+// The time of a change that is known only from the history in a snapshot.
+inline constexpr Time kUnknownTime{};
+
 inline Time time_of(std::int64_t milliseconds) {
   return Time{std::chrono::milliseconds{milliseconds}};
 }
 inline std::int64_t milliseconds_of(Time time) { return time.time_since_epoch().count(); }
 
-// Returns a text such as 2026-12-30T18:23:22.123Z.
+// Returns a text such as 2026-12-30T18:23:22.123Z, or `unknown`.
 std::string describe(Time time);
 // Returns a text such as 20261230T182322.123Z, which file names can contain.
 std::string name_of(Time time);
@@ -37,7 +40,8 @@ struct Moment {
     return (revision && *revision < other_revision) || (time && *time < other_time);
   }
   [[nodiscard]] bool is_after(std::int64_t other_revision, Time other_time) const {
-    return (revision && *revision > other_revision) || (time && *time > other_time);
+    return (revision && *revision > other_revision) ||
+           (time && other_time != kUnknownTime && *time > other_time);
   }
 };
 

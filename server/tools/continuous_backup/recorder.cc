@@ -173,6 +173,9 @@ Result<void> Recorder::follow_from_snapshot(Connection& connection, std::int64_t
   std::optional<Reached> recorded;
   if (continuity->verdict != Verdict::kReplaced) {
     recorded = {current_history()->highest_revision(), status_.complete_until};
+  } else if (current_history() == nullptr) {
+    // The mistake may have happened already, so the backup begins with the cluster's oldest state.
+    recorded = {0, kUnknownTime};
   }
   const auto job = start_snapshot(connection, recorded);
   QUORATE_RETURN_IF_ERROR(job);
@@ -367,11 +370,12 @@ Result<void> Recorder::postpone_messages(Watch& watch, Duration timeout) {
 }
 
 // Splits a huge response or revision into several blocks.
-Result<void> Recorder::add_event(Session& session, mvccpb::Event event, Time time) {
+Result<void> Recorder::add_event(Session& session, mvccpb::Event event, Time time,
+                                 bool precedes_recording) {
   if (session.changes->collected_bytes() >= kMaxFileBytes) {
     QUORATE_RETURN_IF_ERROR(write_changes(session));
   }
-  return session.changes->add(std::move(event), time);
+  return session.changes->add(std::move(event), time, precedes_recording);
 }
 
 // Asks for the TTLs of the new leases, and writes them with the collected changes.
@@ -570,7 +574,8 @@ Result<void> Recorder::copy_changes(Session& session, const TakenSnapshot& snaps
       QUORATE_RETURN_IF_ERROR(write_changes(session));
       QUORATE_RETURN_IF_ERROR(finish_file_if_due(session));
     }
-    return add_event(session, event_of(record.change), time_of(snapshot.header.time()));
+    return add_event(session, event_of(record.change), time_of(snapshot.header.time()),
+                     time_of(snapshot.header.complete_until()) == kUnknownTime);
   };
   QUORATE_RETURN_IF_ERROR(snapshot.content.scan({}, copy));
   changes.end_revision();

@@ -71,7 +71,8 @@ class Recorder {
   Result<bool> receive_next(Session& session, Duration timeout);
   Result<void> receive(Session& session, const WatchMessage& message);
   Result<void> postpone_messages(Watch& watch, Duration timeout);
-  Result<void> add_event(Session& session, mvccpb::Event event, Time time);
+  Result<void> add_event(Session& session, mvccpb::Event event, Time time,
+                         bool precedes_recording = false);
   Result<void> write_changes(Session& session);
   Result<void> probe(Session& session);
   Result<void> finish_file_if_due(Session& session);

@@ -96,7 +96,8 @@ Result<Replay> Replay::open(env::Files& files, const SnapshotFile& snapshot,
   if (!reader) {
     return damaged(snapshot, reader.error().message);
   }
-  Replay replay{files, std::move(*reader), std::move(progress)};
+  Replay replay{files, std::make_shared<server::SnapshotReader>(std::move(*reader)),
+                std::move(progress)};
   if (const auto loaded = replay.load_snapshot(snapshot.revision); !loaded) {
     return damaged(snapshot, loaded.error().message);
   }
@@ -108,13 +109,9 @@ Result<Replay> Replay::open(env::Files& files, const SnapshotFile& snapshot,
   return replay;
 }
 
-Result<Replay> Replay::open_plain(env::Files& files, const std::string& path,
-                                  server::OnProgress progress) {
-  auto reader =
-      server::SnapshotReader::open(files, path, server::DigestCheck::kIfPresent, progress);
-  QUORATE_RETURN_IF_ERROR(reader);
-  Replay replay{files, std::move(*reader), std::move(progress)};
-  QUORATE_RETURN_IF_ERROR(replay.load_snapshot(server::kHighestRevision));
+Result<Replay> Replay::open_plain(env::Files& files, Snapshot snapshot, const Moment& until) {
+  Replay replay{files, std::move(snapshot), {}};
+  QUORATE_RETURN_IF_ERROR(replay.load_snapshot(until.revision.value_or(server::kHighestRevision)));
   replay.reached_ = {replay.snapshot_revision_};
   return replay;
 }
@@ -125,7 +122,7 @@ Result<void> Replay::load_snapshot(std::int64_t until) {
     ttls_[lease] = terms.granted_ttl;
   }
   snapshot_revision_ = std::max(snapshot_revision_, metadata().compacted);
-  return snapshot_.scan("reading keys", [&](const server::EtcdRecord& record) -> Result<void> {
+  return snapshot_->scan("reading keys", [&](const server::EtcdRecord& record) -> Result<void> {
     const kv::KeyChange& change = record.change;
     if (change.revision.main > until) {
       return {};
@@ -182,7 +179,7 @@ Result<void> Replay::visit_puts(const Interval& interval, std::vector<kv::Revisi
     }
     return visit(record.change);
   };
-  QUORATE_RETURN_IF_ERROR(snapshot_.scan("reading values", visit_record));
+  QUORATE_RETURN_IF_ERROR(snapshot_->scan("reading values", visit_record));
   if (next != revisions.end()) {
     Reached reached{snapshot_revision_};
     QUORATE_RETURN_IF_ERROR(read_changes(files_, interval, {.revision = revisions.back().main},

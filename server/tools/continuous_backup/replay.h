@@ -32,14 +32,15 @@ struct KeyState {
 class Replay {
  public:
   using Keys = absl::flat_hash_map<std::string, KeyState>;
+  using Snapshot = std::shared_ptr<const server::SnapshotReader>;
   using OnPut = std::function<Result<void>(const kv::KeyChange&)>;
 
   // Unpacks the snapshot into a file at `scratch_path`, which has no name afterwards.
   static Result<Replay> open(env::Files& files, const SnapshotFile& snapshot,
                              const std::string& scratch_path, server::OnProgress progress);
-  // Reads the last state of an ordinary snapshot, which belongs to no backup folder.
-  static Result<Replay> open_plain(env::Files& files, const std::string& path,
-                                   server::OnProgress progress);
+  // Reads the state of a snapshot that belongs to no backup folder, at a revision or at its end.
+  // Requires: the revision is not compacted.
+  static Result<Replay> open_plain(env::Files& files, Snapshot snapshot, const Moment& until);
 
   // Applies the changes up to the moment. Requires: the interval contains the current revision.
   Result<void> advance(const Interval& interval, const Moment& until);
@@ -52,18 +53,18 @@ class Replay {
   [[nodiscard]] const Reached& reached() const { return reached_; }
   [[nodiscard]] std::uint64_t cluster_id() const { return cluster_id_; }
   // Returns the leases, users and roles of the snapshot.
-  [[nodiscard]] const kv::StoreMetadata& metadata() const { return snapshot_.metadata(); }
+  [[nodiscard]] const kv::StoreMetadata& metadata() const { return snapshot_->metadata(); }
   // Returns the TTL of a lease in seconds.
   [[nodiscard]] std::int64_t ttl_of(std::int64_t lease) const;
 
  private:
-  Replay(env::Files& files, server::SnapshotReader snapshot, server::OnProgress progress)
+  Replay(env::Files& files, Snapshot snapshot, server::OnProgress progress)
       : files_(files), snapshot_(std::move(snapshot)), progress_(std::move(progress)) {}
   Result<void> load_snapshot(std::int64_t until);
   Result<void> apply(const kv::KeyChange& change);
 
   env::Files& files_;
-  server::SnapshotReader snapshot_;
+  Snapshot snapshot_;
   server::OnProgress progress_;
   std::int64_t snapshot_revision_ = kv::kFirstRevision;
   std::uint64_t cluster_id_ = 0;

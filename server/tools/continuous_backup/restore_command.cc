@@ -41,10 +41,11 @@ std::string report_of(ctl::Context& context, const History& history, const Repla
         history.name, replay.reached().revision, revision, reached, replay.keys().size());
   }
   const std::string& file = context.words()[1];
-  std::string text = fmt::format(
-      "{} has the {} keys of revision {} of {}.\nIt contains all changes that were made before "
-      "{}.\n",
-      file, replay.keys().size(), replay.reached().revision, history.name, reached);
+  std::string text = fmt::format("{} has the {} keys of revision {} of {}.\n", file,
+                                 replay.keys().size(), replay.reached().revision, history.name);
+  if (replay.reached().complete_until != kUnknownTime) {
+    text += fmt::format("It contains all changes that were made before {}.\n", reached);
+  }
   if (revision > replay.reached().revision) {
     text += fmt::format("Its revision is raised to {}, so that clients read everything anew.\n",
                         revision);

@@ -1,8 +1,9 @@
 // A snapshot in a backup has the name `snapshot-<revision>-<time>.db.zst`. It is a header, which
 // zstd skips, and an ordinary snapshot of etcd in zstd frames. So `zstd -d` can unpack it.
 //
-// After a gap, the revision in the name is the oldest one of which the snapshot has the state. The
-// snapshot then also contains later revisions, but a replay reads these from the files of changes.
+// In the first snapshot and after a gap, the revision in the name is the oldest one of which the
+// snapshot has the state. The snapshot then also contains later revisions, but a replay reads these
+// from the files of changes.
 #pragma once
 
 #include <atomic>

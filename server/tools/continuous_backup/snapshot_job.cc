@@ -112,7 +112,7 @@ Result<Time> SnapshotJob::download(TemporaryFile& to) {
 
 // Checks all records, and sets the sample and `complete_until` of the header.
 Result<void> SnapshotJob::examine(TakenSnapshot& taken) {
-  const std::int64_t compacted = taken.content.metadata().compacted;
+  const std::int64_t compacted = std::max(taken.content.metadata().compacted, kv::kFirstRevision);
   const bool ends_gap = recorded_ && recorded_->revision < compacted;
   taken.last.revision = std::max(taken.last.revision, compacted);
   recordingpb::Sample& sample = *taken.header.mutable_sample();

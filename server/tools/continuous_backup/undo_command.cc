@@ -3,9 +3,11 @@
 #include <iostream>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "server/proto/lease.pb.h"
 #include "server/tools/continuous_backup/backup_commands.h"
+#include "server/tools/continuous_backup/plain_snapshot.h"
 #include "server/tools/continuous_backup/sample.h"
 #include "server/tools/continuous_backup/undo_plan.h"
 #include "server/tools/ctl/progress_line.h"
@@ -68,6 +70,7 @@ class KeyWriter {
         ++written_;
       } else {
         warn(fmt::format("{} was created meanwhile, and stays unchanged", key_at(i)));
+        overtaken_.insert(request.success(i).request_txn().compare(0).key());
       }
     }
     return {};
@@ -75,6 +78,10 @@ class KeyWriter {
 
   [[nodiscard]] std::int64_t written() const { return written_; }
   [[nodiscard]] std::int64_t too_large() const { return too_large_; }
+  // Returns whether someone else has created the key after the plan was made.
+  [[nodiscard]] bool was_overtaken(const std::string& key) const {
+    return overtaken_.contains(key);
+  }
 
  private:
   // Grants the lease with its old id, unless it still exists.
@@ -94,6 +101,7 @@ class KeyWriter {
   const Replay& state_;
   pb::TxnRequest request_;
   std::set<std::int64_t> leases_;
+  std::set<std::string> overtaken_;
   std::int64_t written_ = 0;
   std::int64_t too_large_ = 0;
 };
@@ -123,13 +131,19 @@ Result<void> write_keys(const UndoPlan& plan, KeyWriter& writer) {
   return writer.flush();
 }
 
-// Ends the command if Kubernetes has deleted or replaced a claim, a Secret or a ServiceAccount.
-void check_state_is_kept(ctl::Context& context, Connection& connection, const UndoPlan& plan) {
+// The claims, Secrets and ServiceAccounts that are not back after an undo.
+struct LostState {
+  std::vector<std::string> replaced;
+  std::vector<std::string> deleted = {};
+};
+
+void find_lost_state(ctl::Context& context, Connection& connection, const UndoPlan& plan,
+                     const KeyWriter& writer, LostState& lost) {
   // The controller of namespaces waits five seconds before it deletes anything.
   constexpr auto kReactionTime = std::chrono::seconds{7};
   std::vector<std::string> keys;
   for (const auto& [key, planned] : plan.keys()) {
-    if (plan.holds_state(key) && !planned.is_marked) {
+    if (holds_state(plan.resource_of(key)) && !planned.is_marked) {
       keys.push_back(key);
     }
   }
@@ -139,22 +153,36 @@ void check_state_is_kept(ctl::Context& context, Connection& connection, const Un
   context.output().write("Checking that Kubernetes keeps the claims and Secrets...\n");
   client::CallEventQueue{}.next(kReactionTime);
   const auto pairs = read_keys(connection, keys);
-  std::string lost;
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    const auto& pair = pairs[i];
-    const auto& planned = plan.keys().at(keys[i]).ownership;
-    const auto found = pair ? kubernetes::ownership_of(pair->value()) : std::nullopt;
-    if (!pair || kubernetes::is_marked_for_deletion(pair->value()) ||
-        (planned && found && planned->uid != found->uid)) {
-      lost += "\n  " + printable(keys[i]);
+    const auto& live = pairs[i];
+    if (!live || kubernetes::is_marked_for_deletion(live->value())) {
+      lost.deleted.push_back(keys[i]);
+      continue;
+    }
+    const bool may_be_modified = live->version() > 1 && !writer.was_overtaken(keys[i]);
+    if (kubernetes::compare_objects(plan.value_of(plan.keys().at(keys[i])), live->value(),
+                                    may_be_modified) == kubernetes::Identity::kOtherObject) {
+      lost.replaced.push_back(keys[i]);
     }
   }
-  if (!lost.empty()) {
-    throw ctl::CommandError{
-        ctl::kExitError,
-        "Kubernetes has deleted or replaced these objects again; bring back their owners with "
-        "them, and use a state from before their namespace was marked for deletion:" +
-            lost};
+}
+
+void fail_if_lost(const LostState& lost) {
+  std::vector<std::string> errors;
+  if (!lost.replaced.empty()) {
+    errors.push_back(
+        "someone has created these objects anew, so they lack their old content; the guide's "
+        "section \"A claim or Secret was created anew\" shows how to get it:" +
+        lines_of(lost.replaced));
+  }
+  if (!lost.deleted.empty()) {
+    errors.push_back(
+        "Kubernetes has deleted these objects again; bring back their owners with them, and use a "
+        "state from before their namespace was marked for deletion:" +
+        lines_of(lost.deleted));
+  }
+  if (!errors.empty()) {
+    throw ctl::CommandError{ctl::kExitError, fmt::to_string(fmt::join(errors, "\n"))};
   }
 }
 
@@ -180,17 +208,16 @@ UndoPlan select_keys(ctl::Context& context, const Replay& state) {
 // Completes the plan, shows it with the warnings about its source, and writes the keys.
 void carry_out(ctl::Context& context, Connection& connection, const Replay& state,
                const Interval& interval, UndoPlan& plan, const std::vector<std::string>& warnings) {
-  plan.remove_existing(connection);
-  if (!context.arguments().on("with-leases")) {
-    plan.remove_leased();
+  if (context.arguments().given("to")) {
+    plan.keep_only_deleted();
   }
-  const std::vector<std::string> of_parents = plan.check_parents(connection);
-  plan.load_values(context.env().files(), interval);
+  plan.complete(context.env().files(), interval, connection, context.arguments().on("with-leases"));
   context.output().write(plan.describe());
-  for (const auto& each : {warnings, of_parents, plan.check_values()}) {
-    std::ranges::for_each(each, warn);
-  }
+  std::ranges::for_each(warnings, warn);
+  std::ranges::for_each(plan.warnings(), warn);
+  LostState lost{plan.replaced()};
   if (plan.keys().empty()) {
+    fail_if_lost(lost);
     return;
   }
   require_confirmation(context);
@@ -208,7 +235,8 @@ void carry_out(ctl::Context& context, Connection& connection, const Replay& stat
                                      writer.written(), writer.too_large())};
   }
   context.output().write(fmt::format("Keys brought back: {}\n", writer.written()));
-  check_state_is_kept(context, connection, plan);
+  find_lost_state(context, connection, plan, writer, lost);
+  fail_if_lost(lost);
 }
 
 void undo_from_folder(ctl::Context& context) {
@@ -236,7 +264,13 @@ void undo_from_folder(ctl::Context& context) {
     warn_of_early_end(context, interval, to);
   }
   UndoPlan plan = select_keys(context, state);
-  plan.read_later_changes(files, interval, to);
+  Reached reached = state.reached();
+  const auto visit = [&plan](const kv::KeyChange& change, Time time) {
+    plan.add_later_change(change, time);
+    return Result<void>{};
+  };
+  succeed_or_fail(read_changes(files, interval, to, reached, {visit}, ctl::ProgressLine{}));
+  warn_if_behind(to, reached);
   std::vector<std::string> warnings;
   if (cluster.cluster_id != state.cluster_id()) {
     warnings.push_back(
@@ -276,30 +310,45 @@ bool may_be_of_another_cluster(Connection& connection, const Probe& cluster, con
 
 void undo_from_snapshot(ctl::Context& context) {
   const std::string& path = context.words()[0];
-  for (const char* flag : {"as-of", "to", "history"}) {
-    if (context.arguments().given(flag)) {
-      throw ctl::CommandError{
-          ctl::kExitBadArguments,
-          fmt::format("--{} needs the folder of `quorate backup run`, but {} is a file", flag,
-                      path)};
-    }
-  }
+  const Moment as_of = moment_in(context, "as-of");
+  const Moment to = moment_in(context, "to");
   Connection connection = value_or_fail(Connection::open(context, context.endpoints()));
   const Probe cluster = value_or_fail(connection.probe());
+  const PlainSnapshot snapshot{context};
+  snapshot.check_is_kept(as_of);
   const Replay state =
-      value_or_fail(Replay::open_plain(context.env().files(), path, ctl::ProgressLine{}));
+      value_or_fail(Replay::open_plain(context.env().files(), snapshot.reader(), as_of));
+  const std::int64_t revision = state.reached().revision;
+  if (as_of.is_after(revision, kUnknownTime)) {
+    throw ctl::CommandError{ctl::kExitError,
+                            fmt::format("--as-of: {} ends at revision {}", path, revision)};
+  }
+  if (to.is_before(revision + 1, kUnknownTime)) {
+    throw ctl::CommandError{ctl::kExitBadArguments, "--to must be after --as-of"};
+  }
   UndoPlan plan = select_keys(context, state);
-  std::vector<std::string> warnings{fmt::format(
-      "{} has revision {}, and the cluster is at {}; the later changes of these keys are missing, "
-      "and keys that were deleted on purpose since then come back as well",
-      path, state.reached().revision, cluster.revision)};
+  std::int64_t last = revision;
+  if (as_of.revision) {
+    last = snapshot.read_changes(revision, to, [&plan](const kv::KeyChange& change) {
+      plan.add_later_change(change, kUnknownTime);
+    });
+  }
+  std::vector<std::string> warnings;
+  if (to.revision.value_or(INT64_MAX) > last) {
+    warnings.push_back(fmt::format(
+        "{} has revision {}, and the cluster is at {}; the later changes of these keys are "
+        "missing, and keys that were deleted on purpose since then come back as well",
+        path, last, cluster.revision));
+  }
   if (may_be_of_another_cluster(connection, cluster, state)) {
     warnings.push_back(fmt::format(
         "{} may be a snapshot of another cluster, because its oldest keys are not those of this "
         "one; check the file and --endpoints",
         path));
   }
-  carry_out(context, connection, state, {}, plan, warnings);
+  Interval history;
+  history.first_revision = snapshot.first_revision();
+  carry_out(context, connection, state, history, plan, warnings);
 }
 
 int run_undo(ctl::Context& context) {
@@ -311,9 +360,7 @@ int run_undo(ctl::Context& context) {
   if (!has_namespace && context.arguments().given("namespace")) {
     throw ctl::CommandError{ctl::kExitBadArguments, "--namespace is empty"};
   }
-  env::Files& files = context.env().files();
-  const std::string& source = context.words()[0];
-  if (files.exists(source) && !files.exists(env::join(source, "."))) {
+  if (reads_plain_snapshot(context)) {
     undo_from_snapshot(context);
   } else {
     undo_from_folder(context);

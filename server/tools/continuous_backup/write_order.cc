@@ -69,7 +69,7 @@ std::vector<Object> link_objects(const std::vector<KeyToWrite>& keys,
       add_owners(by_uid, ownership->owner_uids);
     }
     for (const std::string& root : roots) {
-      object.holds_state |= ownership && kubernetes::holds_state(root, object.key);
+      object.holds_state |= ownership && holds_state(kubernetes::resource_of(root, object.key));
       if (kubernetes::comes_with_namespace(root, object.key)) {
         object.holds_state = true;
         add_owners(parents, kubernetes::parent_keys_of(root, object.key));

@@ -123,6 +123,39 @@ TEST_F(KubernetesBursts, ABurstBeginsWithTheMarkingOfItsObjects) {
   EXPECT_EQ(bursts().at(0).first_revision, 2);
 }
 
+TEST_F(KubernetesBursts, WithoutTimesManyOtherRevisionsSeparateTwoBursts) {
+  now_ = kUnknownTime;
+  remove("/registry/rolebindings/team/revoked");
+  for (int i = 0; i < 300; ++i) {
+    put("/registry/leases/kube-system/scheduler", 2);
+  }
+  const std::int64_t first = revision_ + 1;
+  for_secrets(true);
+  now_ = time_of(1'800'000'000'000);  // the recorder has started during the deletion
+  remove("/registry/secrets/shop/last");
+  const std::vector<Burst> found = bursts();
+  ASSERT_EQ(found.size(), 1U);
+  EXPECT_EQ(found[0].first_revision, first);
+  EXPECT_EQ(found[0].deletions, 31);
+}
+
+TEST(Kubernetes, AKeyNamesItsNamespace) {
+  for (const char* key : {"/r/namespaces/shop", "/r/pods/shop/a", "/r/services/specs/shop/a",
+                          "/r/example.com/widgets/shop/a"}) {
+    EXPECT_EQ(kubernetes::namespace_of("/r/", key), "shop") << key;
+  }
+  for (const char* key : {"/r/nodes/shop", "/r/example.com/shop/a", "/other/pods/shop/a"}) {
+    EXPECT_EQ(kubernetes::namespace_of("/r/", key), "") << key;
+  }
+}
+
+TEST(Kubernetes, AnOwnerInProtobufMayBeAController) {
+  using namespace std::string_literals;
+  const std::string pod = "k8s\0\x12\x09\n\x07\x6a\x05\x22\x01o\x30"s;
+  EXPECT_TRUE(kubernetes::ownership_of(pod + '\1')->has_controller);
+  EXPECT_FALSE(kubernetes::ownership_of(pod + '\0')->has_controller);
+}
+
 TEST(WriteOrder, ClaimsPrecedeTheirWorkloadsOrShareAStepWithTheirOwners) {
   using Owned = kubernetes::Ownership;
   using Group = std::vector<std::string_view>;
