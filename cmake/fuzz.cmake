@@ -84,12 +84,12 @@ function(quorate_fuzz_targets)
   quorate_fuzz(http1 SOURCES server/http/http1_parser.cc)
   quorate_fuzz(json SOURCES server/http/json_codec.cc MESSAGES header mvcc kv
     LINK nlohmann_json::nlohmann_json absl::strings)
-  file(GLOB snapshot_sources CONFIGURE_DEPENDS server/backup_format/*.cc)
+  file(GLOB snapshot_sources CONFIGURE_DEPENDS server/etcd_snapshot/*.cc)
   list(FILTER snapshot_sources EXCLUDE REGEX "_test\\.cc$")
   quorate_fuzz(snapshot SEALED SOURCES ${snapshot_sources} server/auth/sha256.cc server/grpc/protobuf_log.cc
     MESSAGES mvcc auth_model storage LINK quorate_store fuzz_disk absl::strings OpenSSL::Crypto)
   set(changes_sources changes_file.cc moment.cc sample.cc snapshot_file.cc zstd_frames.cc)
-  list(TRANSFORM changes_sources PREPEND server/tools/continuous_backup/)
+  list(TRANSFORM changes_sources PREPEND server/tools/backup/)
   quorate_fuzz(changes SOURCES ${changes_sources} server/grpc/protobuf_log.cc
     MESSAGES mvcc storage recording LINK fuzz_disk quorate_zstd absl::flat_hash_map absl::strings absl::time)
 endfunction()

@@ -18,35 +18,35 @@ quorate_module(server_http
   DEPS server_grpc server_proto env base
   LINK quorate_nghttp2 nlohmann_json::nlohmann_json absl::strings)
 
-quorate_module(server_log
-  FOLDERS log
+quorate_module(server_logging
+  FOLDERS logging
   DEPS env_posix env base
   LINK fmt::fmt absl::strings absl::time nlohmann_json::nlohmann_json ZLIB::ZLIB)
 quorate_module(server
-  FOLDERS api auth stats cluster calls read watch lease lock backup_format maintenance monitoring services
-  DEPS server_log server_grpc server_proto runtime store wire raft env_posix env base
+  FOLDERS api auth stats cluster calls watch lease lock etcd_snapshot maintenance monitoring services
+  DEPS server_logging server_grpc server_proto runtime store wire raft env_posix env base
   LINK absl::strings nlohmann_json::nlohmann_json OpenSSL::Crypto quorate_crypt)
 quorate_module(member
   FOLDERS config member
-  DEPS flags server server_log server_http server_grpc store_rocks store runtime wal wire env_tls env_posix env base
+  DEPS flags server server_logging server_http server_grpc store_rocks store runtime wal wire env_tls env_posix env base
   LINK yaml-cpp::yaml-cpp)
 quorate_embed(member console_page console.html)
 
 # The operator's tools. A running member uses none of them.
 quorate_module(migrate
-  FOLDERS tools/backup tools/migrate
-  DEPS member server server_log server_proto store_rocks store runtime wal wire env_posix env base
+  FOLDERS tools/restore tools/migrate
+  DEPS member server server_logging server_proto store_rocks store runtime wal wire env_posix env base
   LINK absl::strings nlohmann_json::nlohmann_json)
 quorate_module(grpc_client FOLDERS tools/grpc_client DEPS server_http server_grpc server_proto env base)
 quorate_module(ctl FOLDERS tools/ctl DEPS flags grpc_client server_proto env_tls env_posix env base)
-quorate_module(continuous_backup
-  FOLDERS tools/continuous_backup
-  DEPS ctl grpc_client server server_log server_http server_proto store wire env base
+quorate_module(backup
+  FOLDERS tools/backup
+  DEPS ctl grpc_client server server_logging server_http server_proto store wire env base
   LINK quorate_zstd absl::time nlohmann_json::nlohmann_json)
 
 quorate_module(cli
   FOLDERS cli
-  DEPS continuous_backup migrate member ctl server server_log server_http server_grpc store_rocks flags
+  DEPS backup migrate member ctl server server_logging server_http server_grpc store_rocks flags
        library runtime wal env_tls env_posix env raft wire base
   LINK CLI11::CLI11)
 quorate_binary(quorate cli/main.cc cli)

@@ -6,7 +6,7 @@ quorate_module(server_connections
   DEPS ctl grpc_client server_http server_proto env_posix)
 quorate_module(sim_wal FOLDERS simulated/wal DEPS wal sim_env env_posix)
 quorate_module(sim_transport FOLDERS simulated/transport DEPS transport sim_env)
-quorate_module(sim_backup FOLDERS simulated/backup DEPS continuous_backup sim_env)
+quorate_module(sim_backup FOLDERS simulated/backup DEPS backup sim_env)
 quorate_module(sim_nodes FOLDERS simulated/nodes THREADS DEPS sim_runtime env_posix)
 
 if(QUORATE_HAVE_TESTS)

@@ -27,7 +27,7 @@ enum class TraceKind : std::uint8_t { kQuorate, kForeign };
 constexpr std::size_t kMaxOutputBytes = std::size_t{1} << 30U;
 constexpr const char* kWhichFiles =
     "; give the files of `quorate serve --trace-file`, or the output of a Raft that uses "
-    "lab/trace/trace.go";
+    "lab/raftcheck/probe/trace.go";
 
 // Adds a file to the page. Skips damaged lines of Quorate, because a crash can leave one.
 Result<TraceKind> add_trace_file(TimelinePage& page, const std::string& path, std::size_t trace) {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	probe "quorate/lab/trace"
+	probe "quorate/lab/raftcheck/probe"
 )
 
 // A campaign contains the results of all runs.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	probe "quorate/lab/trace"
+	probe "quorate/lab/raftcheck/probe"
 )
 
 // This file finds the fields of the student's state. A field must agree with the messages. Its name

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"strings"
 
-	probe "quorate/lab/trace"
+	probe "quorate/lab/raftcheck/probe"
 )
 
 // The name and the folder of the probe in the workspace.

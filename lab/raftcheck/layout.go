@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	probe "quorate/lab/trace"
+	probe "quorate/lab/raftcheck/probe"
 )
 
 // These tests show elections, replication and snapshots. Their names have hardly changed since 2020.

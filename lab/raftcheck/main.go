@@ -5,7 +5,7 @@
 //
 //	solution.go    finds the solution and the year of its framework
 //	workspace.go   copies them, and builds the tests
-//	instrument.go  inserts calls of the probe (lab/trace) into the copy
+//	instrument.go  inserts calls of the probe (lab/raftcheck/probe) into the copy
 //	daemons.go     moves the servers of 2026 into the tester's process
 //	overlay.go     gives Go's runtime a virtual clock, and seeds its choices
 //	guess.go       finds the fields of the student's state, from a few sample runs

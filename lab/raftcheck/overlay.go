@@ -58,7 +58,7 @@ var patches = []patch{
 	{file: "runtime/alg.go", function: "initAlgAES", callee: "getRandomData", with: "func([]byte) {}", until: 21},
 }
 
-// runtimeAdditions is appended to runtime/time_fake.go. lab/trace/probe_virtual.go uses it.
+// runtimeAdditions is appended to runtime/time_fake.go. lab/raftcheck/probe/probe_virtual.go uses it.
 const runtimeAdditions = `
 var randomState uint64
 

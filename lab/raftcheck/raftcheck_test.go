@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"testing"
 
-	probe "quorate/lab/trace"
+	probe "quorate/lab/raftcheck/probe"
 )
 
 // The tests start this program again as the command.

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	probe "quorate/lab/trace"
+	probe "quorate/lab/raftcheck/probe"
 )
 
 const (

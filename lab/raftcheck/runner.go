@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	probe "quorate/lab/trace"
+	probe "quorate/lab/raftcheck/probe"
 )
 
 // A runner builds the tests, and runs each in virtual time if it can.

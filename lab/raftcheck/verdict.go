@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	probe "quorate/lab/trace"
+	probe "quorate/lab/raftcheck/probe"
 )
 
 // A verdict says how a run has ended. It is also the last line of its trace.

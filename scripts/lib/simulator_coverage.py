@@ -15,7 +15,7 @@ ROOT = Path(__file__).resolve().parents[2]
 REQUIRED = [f"server/{name}" for name in ("services", "calls", "cluster", "stats", "read", "maintenance", "monitoring",
                                           "watch", "lease", "lock", "store")]
 MIN_PERCENT = 90
-REPORTED = ["server/api", "server/auth", "server/member", "server/backup_format", "src/runtime",
+REPORTED = ["server/api", "server/auth", "server/member", "server/etcd_snapshot", "src/runtime",
             *(f"src/runtime/{name}" for name in ("common", "peers", "repair", "workers", "replica", "driver"))]
 
 

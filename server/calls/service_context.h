@@ -21,7 +21,7 @@
 #include "server/grpc/call.h"
 #include "server/grpc/router.h"
 #include "server/grpc/typed_handlers.h"
-#include "server/log/logger.h"
+#include "server/logging/logger.h"
 #include "server/proto/header.pb.h"
 
 namespace quorate::server {

@@ -14,7 +14,7 @@
 
 #include "base/identity.h"
 #include "server/calls/service_context.h"
-#include "server/read/long_reads.h"
+#include "server/services/long_reads.h"
 #include "server/store/command_codec.h"
 #include "server/store/memory_engine.h"
 #include "tests/support/immediate_env.h"

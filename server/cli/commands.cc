@@ -16,7 +16,7 @@
 
 #include "server/cli/run_server.h"
 #include "server/member/store_repair.h"
-#include "server/tools/continuous_backup/backup_commands.h"
+#include "server/tools/backup/backup_commands.h"
 #include "server/tools/ctl/run_ctl.h"
 
 namespace quorate::cli {

@@ -3,7 +3,7 @@
 
 #include <functional>
 
-#include "server/log/server_log.h"
+#include "server/logging/server_log.h"
 
 namespace quorate::server {
 

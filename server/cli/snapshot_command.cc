@@ -13,12 +13,12 @@
 #include "server/cli/command_helpers.h"
 #include "server/cli/commands.h"
 #include "server/grpc/protobuf_log.h"
-#include "server/tools/backup/snapshot_restore.h"
 #include "server/tools/ctl/output.h"
 #include "server/tools/ctl/progress_line.h"
 #include "server/tools/ctl/text_helpers.h"
 #include "server/tools/migrate/directory.h"
 #include "server/tools/migrate/extraction.h"
+#include "server/tools/restore/snapshot_restore.h"
 
 namespace quorate::cli {
 namespace {

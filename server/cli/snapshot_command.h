@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "base/result.h"
-#include "server/tools/backup/snapshot_restore.h"
+#include "server/tools/restore/snapshot_restore.h"
 
 namespace quorate::cli {
 

@@ -24,7 +24,7 @@
 #include "server/api/settings.h"
 #include "server/auth/json_web_tokens.h"
 #include "server/http/options.h"
-#include "server/log/log_settings.h"
+#include "server/logging/log_settings.h"
 #include "server/stats/server_stats.h"
 
 namespace quorate::server {

@@ -18,7 +18,7 @@
 #include "env/worker.h"
 #include "runtime/peers/discovery.h"
 #include "server/cluster/backend.h"
-#include "server/log/logger.h"
+#include "server/logging/logger.h"
 #include "server/member/application.h"
 
 namespace quorate::server {

@@ -9,7 +9,7 @@
 #include "env/env.h"
 #include "env/tls/reloader.h"
 #include "server/config/server_config.h"
-#include "server/log/logger.h"
+#include "server/logging/logger.h"
 #include "server/stats/server_stats.h"
 
 namespace quorate::server {

@@ -4,7 +4,7 @@
 
 #include "base/result.h"
 #include "env/files.h"
-#include "server/log/logger.h"
+#include "server/logging/logger.h"
 #include "server/member/start_rules.h"
 
 namespace quorate::server {

@@ -28,7 +28,7 @@
 #include "server/cluster/cluster_backend.h"
 #include "server/config/serve_options.h"
 #include "server/config/server_config.h"
-#include "server/log/logger.h"
+#include "server/logging/logger.h"
 #include "server/member/admissions.h"
 #include "server/member/event_log.h"
 #include "server/member/member_host.h"

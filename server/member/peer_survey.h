@@ -14,7 +14,7 @@
 #include "runtime/peers/discovery.h"
 #include "runtime/peers/discovery_port.h"
 #include "server/cluster/backend.h"
-#include "server/log/logger.h"
+#include "server/logging/logger.h"
 #include "server/member/start_rules.h"
 
 namespace quorate::server {

@@ -7,7 +7,7 @@
 
 #include "env/mutex.h"
 #include "runtime/common/runtime_observer.h"
-#include "server/log/logger.h"
+#include "server/logging/logger.h"
 
 namespace quorate::server {
 

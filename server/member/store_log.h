@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "server/log/logger.h"
+#include "server/logging/logger.h"
 #include "server/store/store.h"
 
 namespace quorate::server {

@@ -20,7 +20,7 @@
 #include "env/mutex.h"
 #include "server/config/markers.h"
 #include "server/config/server_config.h"
-#include "server/log/logger.h"
+#include "server/logging/logger.h"
 #include "server/member/start_rules.h"
 #include "server/stats/repair.h"
 #include "server/store/store.h"

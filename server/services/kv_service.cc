@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "server/api/etcd_conversion.h"
 #include "server/cluster/cluster_version.h"
-#include "server/read/read_call.h"
+#include "server/services/read_call.h"
 #include "server/store/request_check.h"
 
 namespace quorate::server {

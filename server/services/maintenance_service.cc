@@ -8,8 +8,8 @@
 
 #include <fmt/format.h>
 
-#include "server/backup_format/content_summary.h"
 #include "server/cluster/cluster_version.h"
+#include "server/etcd_snapshot/content_summary.h"
 #include "server/proto/maintenance.pb.h"
 #include "server/store/store_hash.h"
 

@@ -25,7 +25,7 @@
 #include "server/maintenance/space_monitor.h"
 #include "server/maintenance/store_guard.h"
 #include "server/monitoring/console.h"
-#include "server/read/long_reads.h"
+#include "server/services/long_reads.h"
 #include "server/services/snapshot_service.h"
 #include "server/stats/server_stats.h"
 #include "server/store/apply_listener.h"

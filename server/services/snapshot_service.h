@@ -9,8 +9,8 @@
 
 #include "env/env.h"
 #include "env/mailbox.h"
-#include "server/backup_format/snapshot_writer.h"
 #include "server/calls/service_context.h"
+#include "server/etcd_snapshot/snapshot_writer.h"
 #include "server/grpc/router.h"
 
 namespace quorate::server {

@@ -1,11 +1,11 @@
-// Reads a file of `quorate backup` (server/tools/continuous_backup). Each input is tried in three
+// Reads a file of `quorate backup` (server/tools/backup). Each input is tried in three
 // ways: as a whole file of changes, as one block in a valid frame, and as a compressed snapshot.
 #include "env/sim/disk.h"
 #include "harness.h"
 #include "server/grpc/protobuf_log.h"
-#include "server/tools/continuous_backup/changes_file.h"
-#include "server/tools/continuous_backup/sample.h"
-#include "server/tools/continuous_backup/snapshot_file.h"
+#include "server/tools/backup/changes_file.h"
+#include "server/tools/backup/sample.h"
+#include "server/tools/backup/snapshot_file.h"
 
 using namespace quorate;
 using namespace quorate::backup;

@@ -1,9 +1,9 @@
-// Reads a snapshot in etcd's format (server/backup_format). If the reader accepts it, a store must
+// Reads a snapshot in etcd's format (server/etcd_snapshot). If the reader accepts it, a store must
 // work with its content, and must write a snapshot with the same content.
 #include "env/sim/disk.h"
 #include "harness.h"
-#include "server/backup_format/content_summary.h"
-#include "server/backup_format/snapshot_bytes_test.h"
+#include "server/etcd_snapshot/content_summary.h"
+#include "server/etcd_snapshot/snapshot_bytes_test.h"
 #include "server/grpc/protobuf_log.h"
 
 using namespace quorate;

@@ -24,7 +24,7 @@ const LAPTOP = { viewport: { width: 1366, height: 650 } }; // what a browser lea
 const PAGE = `file://${ROOT}web/dist/timeline.html`;
 
 cpSync(`${ROOT}web/tests/rafts`, folder, { recursive: true });
-cpSync(`${ROOT}lab/trace/trace.go`, `${folder}/trace.go`);
+cpSync(`${ROOT}lab/raftcheck/probe/trace.go`, `${folder}/trace.go`);
 execFileSync("go", ["test", "-c", "-o", "rafts", ...(withOthers ? ["-tags", "others"] : [])], {
   cwd: folder,
   env: { ...process.env, GO111MODULE: "off", GOPATH: "/usr/share/gocode", CGO_ENABLED: "0" },

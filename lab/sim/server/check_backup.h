@@ -5,7 +5,7 @@
 
 #include "base/result.h"
 #include "lab/sim/server/history.h"
-#include "server/backup_format/content_summary.h"
+#include "server/etcd_snapshot/content_summary.h"
 
 namespace quorate::storesim {
 

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "lab/sim/server/simulated_server.h"
-#include "server/backup_format/content_summary.h"
+#include "server/etcd_snapshot/content_summary.h"
 
 namespace quorate::storesim {
 

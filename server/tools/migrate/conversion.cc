@@ -8,11 +8,11 @@
 #include <fmt/format.h>
 
 #include "server/auth/sha256.h"
-#include "server/backup_format/content_summary.h"
 #include "server/cluster/membership_rules.h"
 #include "server/config/server_config.h"
-#include "server/tools/backup/snapshot_restore.h"
+#include "server/etcd_snapshot/content_summary.h"
 #include "server/tools/migrate/etcd_cluster.h"
+#include "server/tools/restore/snapshot_restore.h"
 #include "wal/little_endian.h"
 
 namespace quorate::migrate {

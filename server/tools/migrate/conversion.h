@@ -12,8 +12,8 @@
 
 #include "base/result.h"
 #include "env/env.h"
-#include "server/backup_format/snapshot_reader.h"
-#include "server/backup_format/snapshot_writer.h"
+#include "server/etcd_snapshot/snapshot_reader.h"
+#include "server/etcd_snapshot/snapshot_writer.h"
 #include "server/store/store.h"
 #include "server/tools/migrate/directory.h"
 

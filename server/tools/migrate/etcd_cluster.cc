@@ -7,9 +7,9 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
-#include "server/backup_format/bolt_reader.h"
-#include "server/backup_format/crc32c.h"
 #include "server/config/server_config.h"
+#include "server/etcd_snapshot/bolt_reader.h"
+#include "server/etcd_snapshot/crc32c.h"
 #include "server/proto/maintenance.pb.h"
 
 namespace quorate::migrate {

@@ -13,7 +13,7 @@
 
 #include "base/result.h"
 #include "env/files.h"
-#include "server/backup_format/etcd_records.h"
+#include "server/etcd_snapshot/etcd_records.h"
 #include "server/tools/migrate/directory.h"
 #include "server/tools/migrate/etcd_log.h"
 

@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 #include <google/protobuf/unknown_field_set.h>
 
-#include "server/backup_format/crc32c.h"
+#include "server/etcd_snapshot/crc32c.h"
 #include "wal/little_endian.h"
 
 namespace quorate::migrate {

@@ -10,7 +10,7 @@
 #include "base/result.h"
 #include "env/files.h"
 #include "quorate/types.h"
-#include "server/backup_format/progress.h"
+#include "server/etcd_snapshot/progress.h"
 #include "server/store/store_salvage.h"
 #include "server/tools/migrate/directory.h"
 

@@ -11,7 +11,7 @@
 #include <fmt/ranges.h>
 
 #include "base/text.h"
-#include "server/backup_format/crc32c.h"
+#include "server/etcd_snapshot/crc32c.h"
 #include "wire/decoder.h"
 #include "wire/encoder.h"
 

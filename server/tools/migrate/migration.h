@@ -12,7 +12,7 @@
 
 #include "base/result.h"
 #include "env/env.h"
-#include "server/log/logger.h"
+#include "server/logging/logger.h"
 #include "server/tools/migrate/conversion.h"
 #include "server/tools/migrate/directory.h"
 #include "server/tools/migrate/etcd_cluster.h"

@@ -11,7 +11,7 @@
 #include "server/cluster/member_attributes.h"
 #include "server/config/server_config.h"
 #include "server/store/rocks/rocks_engine.h"
-#include "server/tools/backup/snapshot_restore.h"
+#include "server/tools/restore/snapshot_restore.h"
 #include "wal/snapshot_store.h"
 
 namespace quorate::migrate {

@@ -3,8 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "server/tools/continuous_backup/deletion_bursts.h"
-#include "server/tools/continuous_backup/write_order.h"
+#include "server/tools/backup/deletion_bursts.h"
+#include "server/tools/backup/write_order.h"
 
 namespace quorate::backup {
 namespace {

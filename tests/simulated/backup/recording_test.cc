@@ -8,11 +8,11 @@
 
 #include "base/random.h"
 #include "env/sim/disk.h"
-#include "server/backup_format/snapshot_bytes_test.h"
-#include "server/tools/continuous_backup/change_log.h"
-#include "server/tools/continuous_backup/continuity.h"
-#include "server/tools/continuous_backup/replay.h"
-#include "server/tools/continuous_backup/sample.h"
+#include "server/etcd_snapshot/snapshot_bytes_test.h"
+#include "server/tools/backup/change_log.h"
+#include "server/tools/backup/continuity.h"
+#include "server/tools/backup/replay.h"
+#include "server/tools/backup/sample.h"
 
 namespace quorate::backup {
 namespace {

@@ -1,4 +1,4 @@
-// These tests produce the traces for ../foreign.js, which compiles them with lab/trace/trace.go.
+// These tests produce the traces for ../foreign.js, which compiles them with lab/raftcheck/probe/trace.go.
 // This file has the virtual time, the network and the faults.
 
 package raft

@@ -1,0 +1,247 @@
+#include "server/tools/backup/kubernetes.h"
+
+#include <algorithm>
+#include <array>
+
+#include <absl/strings/str_split.h>
+#include <fmt/format.h>
+#include <google/protobuf/unknown_field_set.h>
+#include <nlohmann/json.hpp>
+
+namespace quorate::backup::kubernetes {
+namespace {
+
+using namespace std::string_view_literals;
+
+constexpr std::string_view kNamespaces = "namespaces/";
+constexpr std::string_view kDefinitions = "apiextensions.k8s.io/customresourcedefinitions/";
+// Built-in objects are stored as protobuf messages after this prefix, and all others as JSON.
+constexpr std::string_view kProtobufPrefix = "k8s\0"sv;
+constexpr std::string_view kEncryptedPrefix = "k8s:enc:";
+
+bool contains(std::string_view text, std::string_view part) { return text.find(part) != text.npos; }
+
+// Returns the nested messages or strings that have this number in a protobuf message.
+std::vector<std::string> fields_of(std::string_view message, int number) {
+  google::protobuf::UnknownFieldSet fields;
+  fields.ParseFromArray(message.data(), static_cast<int>(message.size()));
+  std::vector<std::string> found;
+  for (int i = 0; i < fields.field_count(); ++i) {
+    const google::protobuf::UnknownField& field = fields.field(i);
+    if (field.number() == number &&
+        field.type() == google::protobuf::UnknownField::TYPE_LENGTH_DELIMITED) {
+      found.emplace_back(field.length_delimited());
+    }
+  }
+  return found;
+}
+
+std::string field_of(std::string_view message, int number) {
+  std::vector<std::string> found = fields_of(message, number);
+  return found.empty() ? "" : std::move(found[0]);
+}
+
+bool is_true(std::string_view message, int number) {
+  google::protobuf::UnknownFieldSet fields;
+  fields.ParseFromArray(message.data(), static_cast<int>(message.size()));
+  for (int i = 0; i < fields.field_count(); ++i) {
+    const google::protobuf::UnknownField& field = fields.field(i);
+    if (field.number() == number && field.type() == google::protobuf::UnknownField::TYPE_VARINT) {
+      return field.varint() != 0;
+    }
+  }
+  return false;
+}
+
+// Returns the ObjectMeta of a built-in object.
+std::string metadata_of(std::string_view value) {
+  constexpr int kObject = 2;    // in runtime.Unknown
+  constexpr int kMetadata = 1;  // in every object
+  return field_of(field_of(value.substr(kProtobufPrefix.size()), kObject), kMetadata);
+}
+
+}  // namespace
+
+std::string Parent::key() const {
+  return fmt::format("{}{}{}", root, kind == Kind::kNamespace ? kNamespaces : kDefinitions, name);
+}
+
+// The name of a definition is PLURAL.GROUP.
+std::string Parent::prefix_of_objects() const {
+  const std::size_t dot = name.find('.');
+  return kind == Kind::kNamespace
+             ? root
+             : fmt::format("{}{}/{}/", root, name.substr(dot + 1), name.substr(0, dot));
+}
+
+std::string Parent::describe() const {
+  return (kind == Kind::kNamespace ? "namespace " : "CustomResourceDefinition ") + name;
+}
+
+std::optional<Parent> parent_with_key(std::string_view key) {
+  const std::string_view folder = key.substr(0, key.rfind('/') + 1);
+  for (const auto& [kind, resource] : {std::pair{Parent::Kind::kNamespace, kNamespaces},
+                                       std::pair{Parent::Kind::kDefinition, kDefinitions}}) {
+    const std::string_view root = folder.substr(0, folder.size() - resource.size());
+    if (folder.ends_with(resource) && root.ends_with('/') && folder != key) {
+      return Parent{kind, std::string{root}, std::string{key.substr(folder.size())}};
+    }
+  }
+  return std::nullopt;
+}
+
+// After the root, a key has one of these forms. Only a group has a dot.
+//     RESOURCE/NAME           RESOURCE/NAMESPACE/NAME           services/specs/NAMESPACE/NAME
+//     GROUP/RESOURCE/NAME     GROUP/RESOURCE/NAMESPACE/NAME
+std::vector<std::string> parent_keys_of(std::string_view root, std::string_view key) {
+  std::vector<std::string> parents;
+  if (!key.starts_with(root)) {
+    return parents;
+  }
+  const std::vector<std::string> parts = absl::StrSplit(std::string{key.substr(root.size())}, '/');
+  const bool has_group = contains(parts[0], ".");
+  if (parts.size() == 4 || (parts.size() == 3 && !has_group)) {
+    parents.push_back(fmt::format("{}{}{}", root, kNamespaces, parts[parts.size() - 2]));
+  }
+  if (has_group && (parts.size() == 3 || parts.size() == 4)) {
+    parents.push_back(fmt::format("{}{}{}.{}", root, kDefinitions, parts[1], parts[0]));
+  }
+  return parents;
+}
+
+bool is_custom_resource(std::string_view root, std::string_view key) {
+  const std::vector<std::string> parents = parent_keys_of(root, key);
+  return !parents.empty() && parents.back().starts_with(fmt::format("{}{}", root, kDefinitions)) &&
+         !parent_with_key(key);
+}
+
+std::string namespace_of(std::string_view root, std::string_view key) {
+  std::vector<std::string> keys = parent_keys_of(root, key);
+  keys.emplace_back(key);
+  const std::string folder = fmt::format("{}{}", root, kNamespaces);
+  return keys.front().starts_with(folder) ? keys.front().substr(folder.size()) : "";
+}
+
+Resource resource_of(std::string_view root, std::string_view key) {
+  static constexpr std::array<std::pair<std::string_view, Resource>, 10> kFolders{{
+      {"persistentvolumeclaims/", Resource::kClaim},
+      {"secrets/", Resource::kSecret},
+      {"serviceaccounts/", Resource::kServiceAccount},
+      {"roles/", Resource::kPermission},
+      {"rolebindings/", Resource::kPermission},
+      {"clusterroles/", Resource::kPermission},
+      {"clusterrolebindings/", Resource::kPermission},
+      {"jobs/", Resource::kJob},
+      {"cronjobs/", Resource::kJob},
+      {"pods/", Resource::kPod},
+  }};
+  for (const auto& [folder, resource] : kFolders) {
+    if (key.starts_with(root) && key.substr(root.size()).starts_with(folder)) {
+      return resource;
+    }
+  }
+  return Resource::kOther;
+}
+
+bool comes_with_namespace(std::string_view root, std::string_view key) {
+  return key.starts_with(fmt::format("{}serviceaccounts/", root)) && key.ends_with("/default");
+}
+
+std::optional<Ownership> ownership_of(std::string_view value) {
+  if (value.starts_with(kProtobufPrefix)) {
+    constexpr int kUid = 5;
+    constexpr int kOwnerReferences = 13;
+    constexpr int kUidOfOwner = 4;
+    constexpr int kIsController = 6;
+    const std::string metadata = metadata_of(value);
+    Ownership ownership{field_of(metadata, kUid), {}};
+    for (const std::string& owner : fields_of(metadata, kOwnerReferences)) {
+      ownership.owner_uids.push_back(field_of(owner, kUidOfOwner));
+      ownership.has_controller |= is_true(owner, kIsController);
+    }
+    return ownership;
+  }
+  if (!is_object(value)) {
+    return std::nullopt;
+  }
+  try {
+    const auto metadata = nlohmann::json::parse(value).at("metadata");
+    Ownership ownership{metadata.value("uid", ""), {}};
+    for (const auto& owner : metadata.value("ownerReferences", nlohmann::json::array())) {
+      ownership.owner_uids.push_back(owner.value("uid", ""));
+      ownership.has_controller |= owner.value("controller", false);
+    }
+    return ownership;
+  } catch (const nlohmann::json::exception&) {
+    return std::nullopt;
+  }
+}
+
+Identity compare_objects(std::string_view old, std::string_view live, bool is_modified) {
+  const auto old_ownership = ownership_of(old);
+  const auto live_ownership = ownership_of(live);
+  if (old_ownership && live_ownership) {
+    return old_ownership->uid == live_ownership->uid ? Identity::kSameObject
+                                                     : Identity::kOtherObject;
+  }
+  if (old == live) {
+    return Identity::kSameObject;
+  }
+  return is_modified ? Identity::kUnknown : Identity::kOtherObject;
+}
+
+std::string version_of(std::string_view value) {
+  try {
+    const std::string group_and_version = nlohmann::json::parse(value).at("apiVersion");
+    return group_and_version.substr(group_and_version.rfind('/') + 1);
+  } catch (const nlohmann::json::exception&) {
+    return {};
+  }
+}
+
+std::optional<std::vector<std::string>> versions_in(std::string_view definition) {
+  try {
+    const auto parsed = nlohmann::json::parse(definition);
+    std::vector<std::string> versions;
+    for (const auto& version : parsed.at("spec").at("versions")) {
+      versions.push_back(version.at("name"));
+    }
+    return versions;
+  } catch (const nlohmann::json::exception&) {
+    return std::nullopt;
+  }
+}
+
+bool is_object(std::string_view value) {
+  return value.starts_with(kProtobufPrefix) || value.starts_with(kEncryptedPrefix) ||
+         (value.starts_with('{') && contains(value, R"("apiVersion":")"));
+}
+
+bool may_be_parent(std::string_view value) {
+  return value.starts_with(kEncryptedPrefix) ||
+         value.starts_with("k8s\0\n\x0f\n\x02v1\x12\tNamespace"sv) ||
+         value.starts_with(R"({"kind":"Namespace","apiVersion":"v1")") ||
+         value.starts_with(R"({"kind":"CustomResourceDefinition")");
+}
+
+bool is_marked_for_deletion(std::string_view value) {
+  if (!value.starts_with(kProtobufPrefix)) {
+    return value.starts_with('{') && contains(value, R"("deletionTimestamp":")");
+  }
+  constexpr int kDeletionTimestamp = 9;
+  return !fields_of(metadata_of(value), kDeletionTimestamp).empty();
+}
+
+// An encrypted value begins with k8s:enc:PROVIDER:VERSION:KEY:
+std::optional<std::string> encryption_key_of(std::string_view value) {
+  if (!value.starts_with(kEncryptedPrefix)) {
+    return std::nullopt;
+  }
+  value.remove_prefix(kEncryptedPrefix.size());
+  int colons = 0;
+  return std::string{value.begin(), std::ranges::find_if(value, [&](char each) {
+                       return each == ':' && ++colons == 3;
+                     })};
+}
+
+}  // namespace quorate::backup::kubernetes

@@ -1,0 +1,390 @@
+// `quorate backup undo`: writes deleted keys back into a running cluster.
+#include <algorithm>
+#include <iostream>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "server/proto/lease.pb.h"
+#include "server/tools/backup/backup_commands.h"
+#include "server/tools/backup/plain_snapshot.h"
+#include "server/tools/backup/sample.h"
+#include "server/tools/backup/undo_plan.h"
+#include "server/tools/ctl/progress_line.h"
+
+namespace quorate::backup {
+namespace {
+
+namespace pb = etcdserverpb;
+
+// Writes keys that do not exist, in the order of the calls. They share a transaction until it is
+// full, or until flush().
+class KeyWriter {
+ public:
+  KeyWriter(Connection& connection, const Replay& state) : connection_(connection), state_(state) {}
+
+  Result<void> add(std::string_view key, std::string value, std::int64_t lease) {
+    constexpr int kMaxKeys = 50;
+    constexpr std::size_t kMaxBytes = std::size_t{256} << 10U;
+    if (request_.success_size() == kMaxKeys ||
+        request_.ByteSizeLong() + key.size() + value.size() > kMaxBytes) {
+      QUORATE_RETURN_IF_ERROR(flush());
+    }
+    pb::TxnRequest& write = *request_.add_success()->mutable_request_txn();
+    pb::Compare& is_absent = *write.add_compare();
+    is_absent.mutable_key()->assign(key);
+    is_absent.set_target(pb::Compare::CREATE);
+    is_absent.set_create_revision(0);
+    pb::PutRequest& put = *write.add_success()->mutable_request_put();
+    put.mutable_key()->assign(key);
+    put.set_value(std::move(value));
+    put.set_lease(lease);
+    if (lease != 0) {
+      leases_.insert(lease);
+    }
+    return {};
+  }
+
+  Result<void> flush() {
+    for (const std::int64_t lease : std::exchange(leases_, {})) {
+      QUORATE_RETURN_IF_ERROR(grant(lease));
+    }
+    const pb::TxnRequest request = std::exchange(request_, {});
+    if (request.success().empty()) {
+      return {};
+    }
+    const auto key_at = [&](int i) {
+      return printable(request.success(i).request_txn().compare(0).key());
+    };
+    const auto response = connection_.call<pb::TxnResponse>("/etcdserverpb.KV/Txn", request);
+    // The transaction is larger than the original put, so it can exceed the cluster's limit. This
+    // must not keep the other keys from coming back.
+    if (!response && response.error().message.find(" large") != std::string::npos) {
+      warn(fmt::format("{} is not back: {}", key_at(0), response.error().message));
+      too_large_ += request.success_size();
+      return {};
+    }
+    QUORATE_RETURN_IF_ERROR(response);
+    for (int i = 0; i < std::min(response->responses_size(), request.success_size()); ++i) {
+      if (response->responses(i).response_txn().succeeded()) {
+        ++written_;
+      } else {
+        warn(fmt::format("{} was created meanwhile, and stays unchanged", key_at(i)));
+        overtaken_.insert(request.success(i).request_txn().compare(0).key());
+      }
+    }
+    return {};
+  }
+
+  [[nodiscard]] std::int64_t written() const { return written_; }
+  [[nodiscard]] std::int64_t too_large() const { return too_large_; }
+  // Returns whether someone else has created the key after the plan was made.
+  [[nodiscard]] bool was_overtaken(const std::string& key) const {
+    return overtaken_.contains(key);
+  }
+
+ private:
+  // Grants the lease with its old id, unless it still exists.
+  Result<void> grant(std::int64_t lease) {
+    pb::LeaseGrantRequest request;
+    request.set_id(lease);
+    request.set_ttl(state_.ttl_of(lease));
+    const auto granted =
+        connection_.call<pb::LeaseGrantResponse>("/etcdserverpb.Lease/LeaseGrant", request);
+    if (!granted && !granted.error().message.starts_with("etcdserver: lease already exists")) {
+      return granted.error();
+    }
+    return {};
+  }
+
+  Connection& connection_;
+  const Replay& state_;
+  pb::TxnRequest request_;
+  std::set<std::int64_t> leases_;
+  std::set<std::string> overtaken_;
+  std::int64_t written_ = 0;
+  std::int64_t too_large_ = 0;
+};
+
+Result<void> write_keys(const UndoPlan& plan, KeyWriter& writer) {
+  std::uint64_t total = 0;
+  for (const auto& [key, planned] : plan.keys()) {
+    total += key.size() + planned.put.value_size;
+  }
+  ctl::ProgressLine progress;
+  std::uint64_t done = 0;
+  for (const std::vector<std::string_view>& group : plan.groups()) {
+    bool has_object = false;
+    for (const std::string_view key : group) {
+      const UndoPlan::Key& planned = plan.keys().find(key)->second;
+      std::string value = plan.value_of(planned);
+      has_object = has_object || kubernetes::is_object(value);
+      QUORATE_RETURN_IF_ERROR(writer.add(key, std::move(value), planned.put.lease));
+      done += key.size() + planned.put.value_size;
+    }
+    // A client of Kubernetes that resumes a watch can miss objects that share their revision.
+    if (has_object) {
+      QUORATE_RETURN_IF_ERROR(writer.flush());
+    }
+    progress("writing", done, total);
+  }
+  return writer.flush();
+}
+
+// The claims, Secrets and ServiceAccounts that are not back after an undo.
+struct LostState {
+  std::vector<std::string> replaced;
+  std::vector<std::string> deleted = {};
+};
+
+void find_lost_state(ctl::Context& context, Connection& connection, const UndoPlan& plan,
+                     const KeyWriter& writer, LostState& lost) {
+  // The controller of namespaces waits five seconds before it deletes anything.
+  constexpr auto kReactionTime = std::chrono::seconds{7};
+  std::vector<std::string> keys;
+  for (const auto& [key, planned] : plan.keys()) {
+    if (holds_state(plan.resource_of(key)) && !planned.is_marked) {
+      keys.push_back(key);
+    }
+  }
+  if (keys.empty()) {
+    return;
+  }
+  context.output().write("Checking that Kubernetes keeps the claims and Secrets...\n");
+  client::CallEventQueue{}.next(kReactionTime);
+  const auto pairs = read_keys(connection, keys);
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    const auto& live = pairs[i];
+    if (!live || kubernetes::is_marked_for_deletion(live->value())) {
+      lost.deleted.push_back(keys[i]);
+      continue;
+    }
+    const bool may_be_modified = live->version() > 1 && !writer.was_overtaken(keys[i]);
+    if (kubernetes::compare_objects(plan.value_of(plan.keys().at(keys[i])), live->value(),
+                                    may_be_modified) == kubernetes::Identity::kOtherObject) {
+      lost.replaced.push_back(keys[i]);
+    }
+  }
+}
+
+void fail_if_lost(const LostState& lost) {
+  std::vector<std::string> errors;
+  if (!lost.replaced.empty()) {
+    errors.push_back(
+        "someone has created these objects anew, so they lack their old content; the guide's "
+        "section \"A claim or Secret was created anew\" shows how to get it:" +
+        lines_of(lost.replaced));
+  }
+  if (!lost.deleted.empty()) {
+    errors.push_back(
+        "Kubernetes has deleted these objects again; bring back their owners with them, and use a "
+        "state from before their namespace was marked for deletion:" +
+        lines_of(lost.deleted));
+  }
+  if (!errors.empty()) {
+    throw ctl::CommandError{ctl::kExitError, fmt::to_string(fmt::join(errors, "\n"))};
+  }
+}
+
+void require_confirmation(ctl::Context& context) {
+  if (context.arguments().on("yes")) {
+    return;
+  }
+  context.output().write("Type `yes` to write these keys: ");
+  std::string answer;
+  std::getline(std::cin, answer);
+  if (answer != "yes") {
+    context.output().write(std::cin ? "" : "\n");
+    throw ctl::CommandError{ctl::kExitError, "nothing was written; answer `yes`, or give --yes"};
+  }
+}
+
+UndoPlan select_keys(ctl::Context& context, const Replay& state) {
+  return {state,
+          {context.words().begin() + 1, context.words().end()},
+          context.arguments().text("namespace")};
+}
+
+// Completes the plan, shows it with the warnings about its source, and writes the keys.
+void carry_out(ctl::Context& context, Connection& connection, const Replay& state,
+               const Interval& interval, UndoPlan& plan, const std::vector<std::string>& warnings) {
+  if (context.arguments().given("to")) {
+    plan.keep_only_deleted();
+  }
+  plan.complete(context.env().files(), interval, connection, context.arguments().on("with-leases"));
+  context.output().write(plan.describe());
+  std::ranges::for_each(warnings, warn);
+  std::ranges::for_each(plan.warnings(), warn);
+  LostState lost{plan.replaced()};
+  if (plan.keys().empty()) {
+    fail_if_lost(lost);
+    return;
+  }
+  require_confirmation(context);
+  KeyWriter writer{connection, state};
+  if (const auto written = write_keys(plan, writer); !written) {
+    throw ctl::CommandError{
+        ctl::kExitError,
+        fmt::format("{}; some keys may be back, and the same command brings back the others",
+                    written.error().message)};
+  }
+  if (writer.too_large() > 0) {
+    throw ctl::CommandError{
+        ctl::kExitError, fmt::format("{} keys are back, but {} are too large; raise "
+                                     "--max-request-bytes of the members, and repeat the command",
+                                     writer.written(), writer.too_large())};
+  }
+  context.output().write(fmt::format("Keys brought back: {}\n", writer.written()));
+  find_lost_state(context, connection, plan, writer, lost);
+  fail_if_lost(lost);
+}
+
+void undo_from_folder(ctl::Context& context) {
+  const std::vector<History> histories = selected_histories(context, read_backup(context));
+  if (!context.arguments().given("as-of")) {
+    throw ctl::CommandError{
+        ctl::kExitBadArguments,
+        "undo needs --as-of with a moment before the mistake; `quorate backup deletions` finds it"};
+  }
+  const Moment as_of = moment_in(context, "as-of");
+  const Moment to = moment_in(context, "to");
+  const Interval& interval = *value_or_fail(find_places(histories, as_of, as_of)).back().interval;
+  Connection connection = value_or_fail(Connection::open(context, context.endpoints()));
+  const Probe cluster = value_or_fail(connection.probe());
+
+  env::Files& files = context.env().files();
+  Replay state = value_or_fail(
+      Replay::open(files, interval.snapshot_for(as_of), scratch_path(), ctl::ProgressLine{}));
+  succeed_or_fail(state.advance(interval, as_of));
+  if (to.is_before(state.reached().revision, as_of.time.value_or(Time::min()))) {
+    throw ctl::CommandError{ctl::kExitBadArguments, "--to must be after --as-of"};
+  }
+  warn_if_behind(as_of, state.reached());
+  if (context.arguments().given("to")) {
+    warn_of_early_end(context, interval, to);
+  }
+  UndoPlan plan = select_keys(context, state);
+  Reached reached = state.reached();
+  const auto visit = [&plan](const kv::KeyChange& change, Time time) {
+    plan.add_later_change(change, time);
+    return Result<void>{};
+  };
+  succeed_or_fail(read_changes(files, interval, to, reached, {visit}, ctl::ProgressLine{}));
+  warn_if_behind(to, reached);
+  std::vector<std::string> warnings;
+  if (cluster.cluster_id != state.cluster_id()) {
+    warnings.push_back(
+        fmt::format("the backup is of cluster {:x}, but the keys will be written to cluster {:x}",
+                    state.cluster_id(), cluster.cluster_id));
+  }
+  carry_out(context, connection, state, interval, plan, warnings);
+}
+
+// A snapshot does not name its cluster. But the keys that had been unchanged for the longest time
+// usually still are, if the cluster is the same.
+bool may_be_of_another_cluster(Connection& connection, const Probe& cluster, const Replay& state) {
+  constexpr std::size_t kComparedKeys = 100;
+  std::map<kv::Revision, std::string> oldest;
+  for (const auto& [key, put] : state.keys()) {
+    oldest.emplace(put.revision, key);
+    if (oldest.size() > kComparedKeys) {
+      oldest.erase(std::prev(oldest.end()));
+    }
+  }
+  std::vector<std::string> keys;
+  for (auto& [revision, key] : oldest) {
+    keys.push_back(std::move(key));
+  }
+  int equal = 0;
+  int different = 0;
+  for (const auto& pair : read_keys(connection, keys)) {
+    if (pair) {
+      const auto found = state.keys().find(pair->key());
+      const bool is_equal =
+          found != state.keys().end() && found->second.digest == digest_of(change_of(*pair));
+      ++(is_equal ? equal : different);
+    }
+  }
+  return cluster.revision < state.reached().revision || equal <= different;
+}
+
+void undo_from_snapshot(ctl::Context& context) {
+  const std::string& path = context.words()[0];
+  const Moment as_of = moment_in(context, "as-of");
+  const Moment to = moment_in(context, "to");
+  Connection connection = value_or_fail(Connection::open(context, context.endpoints()));
+  const Probe cluster = value_or_fail(connection.probe());
+  const PlainSnapshot snapshot{context};
+  snapshot.check_is_kept(as_of);
+  const Replay state =
+      value_or_fail(Replay::open_plain(context.env().files(), snapshot.reader(), as_of));
+  const std::int64_t revision = state.reached().revision;
+  if (as_of.is_after(revision, kUnknownTime)) {
+    throw ctl::CommandError{ctl::kExitError,
+                            fmt::format("--as-of: {} ends at revision {}", path, revision)};
+  }
+  if (to.is_before(revision + 1, kUnknownTime)) {
+    throw ctl::CommandError{ctl::kExitBadArguments, "--to must be after --as-of"};
+  }
+  UndoPlan plan = select_keys(context, state);
+  std::int64_t last = revision;
+  if (as_of.revision) {
+    last = snapshot.read_changes(revision, to, [&plan](const kv::KeyChange& change) {
+      plan.add_later_change(change, kUnknownTime);
+    });
+  }
+  std::vector<std::string> warnings;
+  if (to.revision.value_or(INT64_MAX) > last) {
+    warnings.push_back(fmt::format(
+        "{} has revision {}, and the cluster is at {}; the later changes of these keys are "
+        "missing, and keys that were deleted on purpose since then come back as well",
+        path, last, cluster.revision));
+  }
+  if (may_be_of_another_cluster(connection, cluster, state)) {
+    warnings.push_back(fmt::format(
+        "{} may be a snapshot of another cluster, because its oldest keys are not those of this "
+        "one; check the file and --endpoints",
+        path));
+  }
+  Interval history;
+  history.first_revision = snapshot.first_revision();
+  carry_out(context, connection, state, history, plan, warnings);
+}
+
+int run_undo(ctl::Context& context) {
+  const bool has_namespace = !context.arguments().text("namespace").empty();
+  ctl::check_argument_count(
+      context, has_namespace ? 1 : 2, SIZE_MAX,
+      "undo expects a folder or a snapshot, and then --namespace or a prefix ('' for all keys)");
+  // An unset variable in a script must not select all namespaces.
+  if (!has_namespace && context.arguments().given("namespace")) {
+    throw ctl::CommandError{ctl::kExitBadArguments, "--namespace is empty"};
+  }
+  if (reads_plain_snapshot(context)) {
+    undo_from_snapshot(context);
+  } else {
+    undo_from_folder(context);
+  }
+  return 0;
+}
+
+}  // namespace
+
+ctl::CtlCommand undo_command() {
+  using ctl::FlagKind;
+  return {"undo",
+          "<folder or snapshot> [prefix...]",
+          "Bring deleted keys back into a running cluster",
+          {{"namespace", 'n', FlagKind::kText, "",
+            "Only this namespace of Kubernetes, with its objects"},
+           {"as-of", 0, FlagKind::kText, "", "The moment whose keys and values come back"},
+           {"to", 0, FlagKind::kText, "", "Only the keys that were deleted until this moment"},
+           kHistoryFlag,
+           {"with-leases", 0, FlagKind::kBool, "false",
+            "Include keys that had a lease, and grant it again"},
+           {"yes", 0, FlagKind::kBool, "false", "Do not ask for a confirmation"}},
+          run_undo,
+          kMomentHelp};
+}
+
+}  // namespace quorate::backup
