@@ -1,7 +1,7 @@
 # Commands for users. ./dev has those for developers.
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build run play docs test release clean
+.PHONY: help setup demo counter build run play docs test release clean
 MAKEFLAGS += --no-print-directory
 export MAKE_GOAL = $(MAKECMDGOALS)
 
@@ -10,13 +10,15 @@ duration = jobs=$$(scripts/jobs 2>/dev/null) && \
   echo "The first time, this takes about $$(($(1) / jobs + 2)) minutes with $$jobs parallel jobs." || true
 
 help:
-	@echo "Quorate: a Raft library for C++, and a server for etcd's clients."
+	@echo "Quorate: Raft in C++, as a library and as a server for etcd's clients."
 	@echo "On Debian and Ubuntu, these commands install the packages that they need."
 	@echo
+	@echo "  make demo    show an election, a write and a failover, and run the tests of MIT's course"
+	@echo "  make play    build the playground, and open it in a browser"
+	@echo "  make counter build the library and the README's replicated counter (build/bin/counter)"
 	@echo "  make run     build and start a cluster of three servers on this machine; Ctrl-C stops it"
 	@echo "  make build   build the server (build/quorate), the test tool (build/quorate-lab) and the examples (build/bin/)"
 	@echo "  make test    run the unit tests, the course, short simulations, and real servers with real clients"
-	@echo "  make play    build the playground, and open it in a browser"
 	@echo "  make docs    build the documentation as a site with search (build/site/)"
 	@echo "  make release put static programs, Debian packages, an image and a Helm chart into dist/"
 	@echo "  make setup   install all packages for building, testing and linting"
@@ -27,11 +29,22 @@ help:
 setup:
 	@scripts/setup
 
+demo:
+	@echo "This checks for missing packages, and compiles the Raft core with its tools, which takes about a minute."
+	@scripts/setup core
+	@./dev build --without-server release quorate-lab
+	@scripts/demo build/quorate-lab
+
+counter:
+	@echo "This checks for missing packages, and compiles the library, which takes two or three minutes."
+	@scripts/setup core
+	@./dev build --without-server release example_counter
+
 build:
 	@echo "This checks for missing packages, and compiles the programs, the library and the examples."
 	@$(call duration,20)
 	@scripts/setup build
-	@./dev build release quorate quorate-lab quorate_libraries examples
+	@./dev build release quorate quorate-lab-server quorate_libraries examples
 
 # PORT is the client port of the first server. `exec` makes the script a child of make, so that it stops when make is
 # killed.
@@ -43,9 +56,9 @@ run:
 	@exec scripts/run --port $(or $(PORT),2379) build/quorate
 
 play:
-	@scripts/setup build wasm
-	@./dev build release quorate-lab playground
-	@exec build/quorate-lab play
+	@scripts/setup wasm
+	@lab/playground/wasm/build.py build
+	@exec lab/playground/serve.py build $(or $(PORT),8379)
 
 docs:
 	@scripts/setup docs wasm
@@ -58,7 +71,7 @@ test:
 	@echo "This checks for missing packages, compiles everything, and runs unit tests, simulations and real servers."
 	@$(call duration,40)
 	@scripts/setup build test
-	@./dev build release quorate quorate-lab all_tests
+	@./dev build release quorate quorate-lab-server all_tests
 	@./dev test -L user
 
 # SIGNING_KEY names the key of GnuPG that signs the checksums.

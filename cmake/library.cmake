@@ -109,11 +109,13 @@ endfunction()
 
 # Adds a program with only the subcommands `cert`, `members` and `log`, which need nothing but the library.
 function(quorate_add_cli target)
-  set(sources cert_command.cc command_helpers.cc command_line.cc log_command.cc members_command.cc)
+  set(sources cert_command.cc log_command.cc members_command.cc)
   list(TRANSFORM sources PREPEND "${PROJECT_SOURCE_DIR}/server/cli/")
-  list(APPEND sources "${PROJECT_SOURCE_DIR}/server/config/markers.cc")
+  list(APPEND sources "${PROJECT_SOURCE_DIR}/server/config/markers.cc" "${PROJECT_SOURCE_DIR}/src/command_line/command_helpers.cc"
+    "${PROJECT_SOURCE_DIR}/src/command_line/command_line.cc")
   add_executable(${target} "${PROJECT_SOURCE_DIR}/packaging/library/main.cc" ${sources})
   target_link_libraries(${target} PRIVATE quorate_library CLI11::CLI11 fmt::fmt)
+  target_compile_definitions(${target} PRIVATE QUORATE_VERSION="${PROJECT_VERSION}")
   set_target_properties(${target} PROPERTIES UNITY_BUILD ${QUORATE_UNITY})
 endfunction()
 

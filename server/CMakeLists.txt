@@ -46,7 +46,7 @@ quorate_module(backup
 
 quorate_module(cli
   FOLDERS cli
-  DEPS backup migrate member ctl server server_logging server_http server_grpc store_rocks flags
+  DEPS command_line backup migrate member ctl server server_logging server_http server_grpc store_rocks flags
        library runtime wal env_tls env_posix env raft wire base
   LINK CLI11::CLI11)
 quorate_binary(quorate cli/main.cc cli)

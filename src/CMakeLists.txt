@@ -54,6 +54,12 @@ if(NOT QUORATE_FUZZ)
   quorate_testing_library(sim_env diagnosis conformance testing)
 endif()
 
+# The programs `quorate` and `quorate-lab` share this module.
+if(QUORATE_TOOLS)
+  quorate_module(command_line FOLDERS command_line DEPS base LINK CLI11::CLI11 fmt::fmt)
+target_compile_definitions(quorate_command_line PRIVATE QUORATE_VERSION="${PROJECT_VERSION}")
+endif()
+
 if(QUORATE_INSTALL)
   quorate_install()
 endif()

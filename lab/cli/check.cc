@@ -21,6 +21,7 @@
 
 #include "base/assert.h"
 #include "base/trace_record.h"
+#include "command_line/command_helpers.h"
 #include "lab/cli/commands.h"
 #include "lab/cli/progress.h"
 #include "lab/cli/save_timeline.h"
@@ -28,7 +29,6 @@
 #include "lab/explorer/bounded_cluster.h"
 #include "lab/explorer/bounds.h"
 #include "lab/explorer/random_walk.h"
-#include "server/cli/command_helpers.h"
 
 namespace quorate::cli {
 namespace {

@@ -1,6 +1,40 @@
 #include "lab/cli/commands.h"
 
+#include <unistd.h>
+
+#include <fmt/format.h>
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <filesystem>
+#include <string_view>
+#include <system_error>
+
 namespace quorate::cli {
+namespace {
+
+struct ServerCommand {
+  std::string_view name;
+  std::string_view about;  // empty if the help hides the command
+};
+constexpr std::array<ServerCommand, 5> kServerCommands{{
+    {"play", "Open the playground, which runs the Raft core in a browser"},
+    {"sim", "Simulate clusters with faults, and check the answers to their clients"},
+    {"store-trial", "Run clients of a real cluster, and check their results"},
+    {"bench", "Measure the runtime on this machine, or compare the server with etcd"},
+    {"bench-member", ""},
+}};
+
+void list_server_commands(CLI::App& app, int& /*exit_code*/) {
+  for (const auto& [name, about] : kServerCommands) {
+    if (!about.empty()) {
+      app.add_subcommand(std::string{name}, std::string{about});
+    }
+  }
+}
+
+}  // namespace
 
 const Program& lab_program() {
   static const Program kProgram{
@@ -8,25 +42,31 @@ const Program& lab_program() {
       .about = "Simulates, tests and measures Quorate.",
       .examples =
           R"(  quorate-lab demo                            show how a cluster survives the crash of its leader
+  quorate-lab course ReElection --trace       run a test of MIT's course, and print every message
   quorate-lab play                            crash nodes and cut links yourself, in a browser
   quorate-lab sim --seed 7                    simulate a cluster with failures
   quorate-lab sim --seeds 1..500 --jobs 2     simulate 500 of them; print how to repeat one that fails
   quorate-lab bench node                      measure the runtime on this machine
 )",
-      .commands =
-          {
-              add_demo_command,
-              add_play_command,
-              add_sim_command,
-              add_lab_command,
-              add_store_trial_command,
-              add_check_command,
-              add_timeline_command,
-              add_bench_command,
-              add_bench_member_command,
-          },
+      .commands = {add_demo_command, add_course_command, add_check_command, add_timeline_command,
+                   list_server_commands},
   };
   return kProgram;
+}
+
+int run_lab(int argc, char** argv) {
+  const int position = argc > 2 && std::string_view{argv[1]} == "help" ? 2 : 1;
+  const std::string_view name = position < argc ? argv[position] : "";
+  if (std::ranges::count(kServerCommands, name, &ServerCommand::name) == 0) {
+    return main_with(lab_program(), argc, argv);
+  }
+  std::error_code ignored;
+  const std::string program = std::filesystem::read_symlink("/proc/self/exe", ignored)
+                                  .replace_filename("quorate-lab-server");
+  ::execv(program.c_str(), argv);
+  fmt::print(stderr, "quorate-lab {}: this command needs {} ({}); `make build` compiles it\n", name,
+             program, std::generic_category().message(errno));
+  return 1;
 }
 
 }  // namespace quorate::cli

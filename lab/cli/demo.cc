@@ -144,12 +144,6 @@ class Demo {
       std::printf("\nThey differ. This is a bug: %s\n", cluster_.violation().value_or("").c_str());
       return 1;
     }
-    std::printf(
-        "\nTry next:\n"
-        "  build/quorate-lab sim --seed 7           simulate whole nodes with crashes and "
-        "partitions\n"
-        "  build/quorate-lab sim --seed 7 --trace   the same, and print every event\n"
-        "  build/quorate-lab --help                 list all commands\n");
     return 0;
   }
 

@@ -1,6 +1,4 @@
 // `quorate-lab`: simulates, tests and measures Quorate.
 #include "lab/cli/commands.h"
 
-int main(int argc, char** argv) {
-  return quorate::cli::main_with(quorate::cli::lab_program(), argc, argv);
-}
+int main(int argc, char** argv) { return quorate::cli::run_lab(argc, argv); }

@@ -1,22 +1,29 @@
 #include "lab/cli/save_timeline.h"
 
-#include <google/protobuf/io/coded_stream.h>
-#include <google/protobuf/io/gzip_stream.h>
-#include <google/protobuf/io/zero_copy_stream_impl_lite.h>
+#include <zlib.h>
 #include <cstdio>
+
+#include "base/assert.h"
 
 namespace quorate::cli {
 namespace {
 
 std::string gzip_of(std::string_view bytes) {
-  namespace io = google::protobuf::io;
-  std::string compressed;
-  {
-    io::StringOutputStream output{&compressed};
-    io::GzipOutputStream gzip{&output};
-    io::CodedOutputStream writer{&gzip};
-    writer.WriteRaw(bytes.data(), static_cast<int>(bytes.size()));
-  }  // The destructors write the end of the data.
+  constexpr int kGzipWindow = MAX_WBITS + 16;
+  z_stream stream{};
+  const int begun = deflateInit2(&stream, Z_DEFAULT_COMPRESSION, Z_DEFLATED, kGzipWindow,
+                                 MAX_MEM_LEVEL, Z_DEFAULT_STRATEGY);
+  QUORATE_ASSERT(begun == Z_OK);
+  std::string input{bytes};
+  std::string compressed(deflateBound(&stream, input.size()), '\0');
+  stream.next_in = reinterpret_cast<Bytef*>(input.data());
+  stream.avail_in = static_cast<uInt>(input.size());
+  stream.next_out = reinterpret_cast<Bytef*>(compressed.data());
+  stream.avail_out = static_cast<uInt>(compressed.size());
+  const int ended = deflate(&stream, Z_FINISH);
+  QUORATE_ASSERT(ended == Z_STREAM_END);
+  compressed.resize(stream.total_out);
+  deflateEnd(&stream);
   return compressed;
 }
 

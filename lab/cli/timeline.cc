@@ -9,9 +9,9 @@
 #include <utility>
 #include <vector>
 
+#include "command_line/command_helpers.h"
 #include "lab/cli/commands.h"
 #include "lab/cli/save_timeline.h"
-#include "server/cli/command_helpers.h"
 
 namespace quorate::cli {
 namespace {

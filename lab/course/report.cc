@@ -45,7 +45,7 @@ Value median(const std::vector<Outcome>& outcomes, Value (*of)(const Outcome&)) 
 }  // namespace
 
 std::string replay_command(const Runs& runs, std::size_t run, const Settings& settings) {
-  std::string command = "build/quorate-lab lab " + std::string{runs.scenario.name} + " --seed " +
+  std::string command = "build/quorate-lab course " + std::string{runs.scenario.name} + " --seed " +
                         std::to_string(runs.seed_of(run));
   command += settings.pre_vote ? " --pre-vote" : "";
   command += settings.empty_entry ? " --empty-entry" : "";

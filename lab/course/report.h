@@ -1,4 +1,4 @@
-// The output of `quorate-lab lab`: a line for each scenario, the failures, and the table in
+// The output of `quorate-lab course`: a line for each scenario, the failures, and the table in
 // docs/learning/lab-suite.md.
 #pragma once
 

@@ -7,11 +7,20 @@
 namespace quorate::lab {
 namespace {
 
-std::string lowered(std::string_view text) {
+// Returns the name in lower case, without `Test`, and with the lab number 2. The
+// course has called the lab 2 or 3, so `TestReElection3A` and `ReElection2A` are the same test.
+std::string normalized(std::string_view text) {
   std::string result{text};
   std::ranges::transform(result, result.begin(), [](char c) {
     return static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
   });
+  if (result.starts_with("test")) {
+    result.erase(0, std::string_view{"test"}.size());
+  }
+  if (result.size() >= 2 && result.back() >= 'a' && result.back() <= 'd') {
+    char& lab = result[result.size() - 2];
+    lab = lab == '3' ? '2' : lab;
+  }
   return result;
 }
 
@@ -26,11 +35,11 @@ std::vector<Scenario> all_scenarios() {
 }
 
 std::vector<Scenario> select_scenarios(std::string_view filter) {
-  const std::string wanted = lowered(filter);
+  const std::string wanted = normalized(filter);
   std::vector<Scenario> exact;
   std::vector<Scenario> holding;
   for (const Scenario& scenario : all_scenarios()) {
-    const std::string name = lowered(scenario.name);
+    const std::string name = normalized(scenario.name);
     if (name == wanted) {
       exact.push_back(scenario);
     }

@@ -1,4 +1,5 @@
-// Runs the lab suite with the real core and a few seeds. CI runs `quorate-lab lab` with many seeds.
+// Runs the lab suite with the real core and a few seeds. CI runs `quorate-lab course` with many
+// seeds.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -65,6 +66,11 @@ TEST(LabRunner, AnExactNameSelectsOnlyOneScenario) {
   EXPECT_EQ(select_scenarios("Figure82C").size(), 1U);
   EXPECT_EQ(select_scenarios("figure8").size(), 2U);
   EXPECT_THAT(select_scenarios("Figure9"), IsEmpty());
+  for (const char* name : {"TestReElection2A", "TestReElection3A", "Figure83C", "Persist33C"}) {
+    EXPECT_EQ(select_scenarios(name).size(), 1U) << name;
+  }
+  EXPECT_EQ(select_scenarios("3A").size(), 3U);
+  EXPECT_EQ(select_scenarios("2D").size(), 7U);
 }
 
 TEST(LabRunner, GivesTheSameResultsOnAnyNumberOfThreads) {
@@ -106,7 +112,7 @@ TEST(LabReport, AFailureIsPrintedWithSeedReasonAndCommand) {
   EXPECT_THAT(summary(runs), HasSubstr("... FAILED 1 of 2  5.0s 3 peers 70 messages"));
   EXPECT_THAT(failures(runs, {.pre_vote = true}),
               ::testing::ElementsAre("  seed 17: no leader within 5 s",
-                                     "    replay: build/quorate-lab lab ReElection2A --seed 17 "
+                                     "    replay: build/quorate-lab course ReElection2A --seed 17 "
                                      "--pre-vote --trace"));
 }
 

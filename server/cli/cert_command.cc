@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "base/result.h"
+#include "command_line/command_helpers.h"
 #include "env/posix/files.h"
 #include "env/tls/certificates.h"
-#include "server/cli/command_helpers.h"
 #include "server/cli/commands.h"
 
 namespace quorate::cli {

@@ -4,8 +4,8 @@
 #include <string>
 
 #include "base/result.h"
+#include "command_line/command_line.h"
 #include "env/files.h"
-#include "server/cli/command_line.h"
 
 namespace quorate::cli {
 

@@ -6,11 +6,11 @@
 #include <memory>
 #include <string>
 
+#include "command_line/command_helpers.h"
 #include "env/posix/files.h"
 #include "runtime/peers/known_peer_incarnations.h"
 #include "runtime/repair/force_new_cluster.h"
 #include "runtime/workers/actor_tasks.h"
-#include "server/cli/command_helpers.h"
 #include "server/cli/commands.h"
 #include "server/config/member_folder.h"
 #include "wal/data_directory.h"

@@ -6,8 +6,8 @@
 #include <memory>
 #include <string>
 
+#include "command_line/command_helpers.h"
 #include "node/member_requests.h"
-#include "server/cli/command_helpers.h"
 #include "server/cli/commands.h"
 
 namespace quorate::cli {

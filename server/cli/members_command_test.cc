@@ -5,7 +5,7 @@
 #include <initializer_list>
 #include <string>
 
-#include "server/cli/command_line_test.h"
+#include "command_line/command_line_test.h"
 #include "server/cli/commands.h"
 #include "tests/support/api_fixture.h"
 

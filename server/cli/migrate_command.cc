@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "base/text.h"
+#include "command_line/command_helpers.h"
 #include "env/posix/env.h"
-#include "server/cli/command_helpers.h"
 #include "server/cli/commands.h"
 #include "server/grpc/protobuf_log.h"
 #include "server/tools/ctl/progress_line.h"

@@ -9,8 +9,8 @@
 #include <string>
 
 #include "base/text.h"
+#include "command_line/command_helpers.h"
 #include "env/posix/env.h"
-#include "server/cli/command_helpers.h"
 #include "server/cli/commands.h"
 #include "server/grpc/protobuf_log.h"
 #include "server/tools/ctl/output.h"

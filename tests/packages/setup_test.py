@@ -39,6 +39,12 @@ def test_the_relatives_of_debian_get_their_packages(folder, release):
     assert "librocksdb-dev" in (folder / "apt.log").read_text()
 
 
+def test_the_demo_installs_no_library_of_the_server(folder):
+    assert imitate(folder, "scripts/setup core wasm", {"/etc/os-release": "ID=debian"}, apt(folder)).returncode == 0
+    installed = (folder / "apt.log").read_text()
+    assert "libcli11-dev" in installed and "rocksdb" not in installed and "protobuf" not in installed
+
+
 def test_a_system_that_is_too_old_installs_nothing(folder):
     done = imitate(folder, "scripts/setup build", {"/etc/os-release": UBUNTU}, apt(folder, cmake="3.22.1-1ubuntu1"), "run")
     assert done.returncode == 1 and "docker run" in done.stderr

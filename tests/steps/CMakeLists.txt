@@ -62,13 +62,13 @@ set(with_night_packages sh -c [[scripts/setup night && exec "$@"]] sh)
 set(unit_tests env MALLOC_PERTURB_=165 scripts/ctest build -j ${JOBS})  # MALLOC_PERTURB_ overwrites freed memory
 set(slowest_unit_tests "^Shrink.(TenThousandSteps|ALackOfProgress)")
 
-build_step(user_build release quorate quorate-lab all_tests)
+build_step(user_build release quorate quorate-lab-server all_tests)
 build_step(release_build release all all_tests playground)
 build_step(asan_build asan quorate)
 
 # The steps of `make test`. They need only the packages of `scripts/setup build test`, and download nothing.
 step(user busy unit_tests ${unit_tests} -LE long)
-step(user busy lab ${quorate_lab} lab --runs 200 --jobs ${JOBS})
+step(user busy course ${quorate_lab} course --runs 200 --jobs ${JOBS})
 step(user busy sim_short ${quorate_lab} sim --seeds 1..200 --jobs ${JOBS})
 step(user busy sim_server_short ${quorate_lab} sim --server --seeds 1..20 --for 30s --jobs ${JOBS})
 set(client_tests tests/server/clients_test.py tests/server/kubernetes_test.py)
@@ -90,11 +90,11 @@ step(ci busy sim ${quorate_lab} sim --seeds 201..1000 --jobs ${JOBS})
 step(ci busy sim_server ${quorate_lab} sim --server --seeds 21..60 --for 30s --jobs ${JOBS})
 step(ci busy sim_tls sh -c
   "${quorate_lab} sim --tls --seeds 97..104 --jobs ${JOBS} && ${quorate_lab} sim --tls --server --seeds 99..100 --jobs ${JOBS}")
-step(ci busy lab_elections ${quorate_lab} lab Election --runs 10000 --jobs ${JOBS})
-step(ci busy lab_table bash -o pipefail -c
-  "${quorate_lab} lab --runs 20 --jobs ${JOBS} --table | (! grep -vxFf docs/learning/lab-suite.md)")
+step(ci busy course_elections ${quorate_lab} course Election --runs 10000 --jobs ${JOBS})
+step(ci busy course_table bash -o pipefail -c
+  "${quorate_lab} course --runs 20 --jobs ${JOBS} --table | (! grep -vxFf docs/learning/lab-suite.md)")
 step(ci waits mutants_fit scripts/dev/mutants --list)
-step(ci busy fuzz scripts/dev/fuzz 5)
+step(ci busy fuzz_short scripts/dev/fuzz 5)
 
 # Tests with real processes: kill -9, SIGSTOP, partitions, full disks.
 step(ci waits battery ${pytest} -n 4 tests/server/battery)
@@ -182,16 +182,16 @@ step(night busy portable_libcxx scripts/dev/portable libcxx)
 step(night busy debian13 sh -c "scripts/setup debian13 && exec scripts/in-debian13 make test")
 step(night busy conan scripts/dev/conan)
 step(night waits workflows scripts/dev/workflows)
-step(night busy asan scripts/dev/test asan)
+step(night busy asan_unit_tests scripts/dev/test asan)
 step(night busy asan_long scripts/dev/test asan -L long)
-step(night busy tsan scripts/dev/test tsan)
+step(night busy tsan_unit_tests scripts/dev/test tsan)
 set(fleet ${night_pytest} -s tests/server/bench_fleet_test.py)
 build_step(tsan_build tsan quorate)
 step(night alone tsan_server ${with_night_packages} unshare --map-root-user --mount ${fleet} -k data_race)
 step(night busy tsan_memory env TSAN_OPTIONS=halt_on_error=1
   ${pytest} tests/server/memory_test.py --quorate=build/tsan/quorate -k "take_turns or different_budgets")
 set_property(TEST tsan_server tsan_memory APPEND PROPERTY FIXTURES_REQUIRED tsan_build)
-step(night busy coverage scripts/dev/coverage)
+step(night busy coverage_core scripts/dev/coverage)
 step(night busy coverage_server scripts/dev/coverage server)
 foreach(folder IN ITEMS src server lab)
   step(night busy tidy_${folder} scripts/dev/tidy ${folder})

@@ -93,10 +93,10 @@ def compile_to(module, sources):
         (TREE / path).parent.mkdir(parents=True, exist_ok=True)
         (TREE / path).write_text(text)
     cache = ["ccache"] if shutil.which("ccache") else []
-    commands = [[*cache, *COMPILER, *COMPILE, "-c", unit] for unit in units]
-    for command in (*commands, [*COMPILER, *LINK, *(f"{unit}.o" for unit in UNITS), "code.s", "-o", "playground.wasm"]):
-        if subprocess.run(command, cwd=TREE).returncode != 0:
-            sys.exit("playground: cannot compile the playground; if headers or libraries are missing, run scripts/setup wasm")
+    compilers = [subprocess.Popen([*cache, *COMPILER, *COMPILE, "-c", unit], cwd=TREE) for unit in units]
+    link = [*COMPILER, *LINK, *(f"{unit}.o" for unit in UNITS), "code.s", "-o", "playground.wasm"]
+    if any([each.wait() for each in compilers]) or subprocess.run(link, cwd=TREE).returncode != 0:
+        sys.exit("playground: cannot compile the playground; if headers or libraries are missing, run scripts/setup wasm")
     shutil.copyfile(TREE / "playground.wasm", module)
 
 

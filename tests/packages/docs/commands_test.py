@@ -13,7 +13,7 @@ import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import ROOT, free_port, free_ports, output_of, until
+from harness import ROOT, background, free_port, free_ports, output_of, run, until
 from harness.examples import BUILD
 from harness.guide import PAGES
 from harness.pages import blocks, pages
@@ -115,11 +115,36 @@ def test_no_command_fails(cluster, etcd, prometheus, pytestconfig):
     assert not failures, failures
 
 
+def test_the_demo_shows_raft_and_names_commands_that_work():
+    output = output_of("scripts/demo", "build/quorate-lab", cwd=ROOT)
+    assert all(part in output for part in ("became leader", "commit index", "crashed", "28 passed, 0 failed"))
+    for path in re.findall(r"(?m)^  ((?:docs|src)/\S+)", output):
+        assert (ROOT / path).exists()
+    assert "became leader" in output_of(*re.search(r"build/quorate-lab course.*--trace", output)[0].split(), cwd=ROOT)
+
+
+def test_the_demo_and_the_counter_compile_nothing_of_the_server(folder):
+    """Hides the server's libraries from CMake, and lists what it would compile."""
+    hidden = [f"-DCMAKE_DISABLE_FIND_PACKAGE_{name}=ON" for name in ("RocksDB", "Protobuf", "absl", "nlohmann_json", "yaml-cpp")]
+    output_of("cmake", "-G", "Ninja", "-S", ROOT, "-B", folder, "-DQUORATE_SERVER=OFF", *hidden, timeout=None)
+    assert "runtime" not in output_of("ninja", "-C", folder, "-t", "commands", "quorate-lab")
+    assert "server" not in output_of("ninja", "-C", BUILD, "-t", "commands", "quorate-lab", "example_counter")
+
+
+def test_make_play_serves_the_playground():
+    port = free_port()
+    with background(ROOT / "lab/playground/serve.py", BUILD, str(port), env={"PATH": os.environ["PATH"]}):
+        for path, file in ("", ROOT / "web/dist/playground.html"), ("playground.wasm", BUILD / "playground.wasm"):
+            command = ["curl", "-sf", f"127.0.0.1:{port}/{path}"]
+            until(lambda: subprocess.run(command, capture_output=True).stdout == file.read_bytes())
+        assert "PORT=" in run(ROOT / "lab/playground/serve.py", BUILD, str(port)).stderr
+
+
 def test_make():
     """Checks that the `make` commands on all pages exist, and that CI runs the scripts behind them."""
     typed = {line.split("#")[0].strip() for page in pages() for _, text in blocks(page, "sh") for line in text.splitlines()}
     done = {"make build": "scripts/dev/build", "make run": "scripts/run", "make test": "dev test",
-            "make play": "quorate-lab play"}
+            "make play": "serve.py", "make demo": "scripts/demo", "make counter": "example_counter"}
     assert {line for line in typed if line.startswith("make")} <= set(done)
     for line, by in done.items():
         assert by.removeprefix("scripts/") in output_of(*line.split(), "-n", cwd=ROOT).replace("dev build", "dev/build")

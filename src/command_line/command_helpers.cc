@@ -1,4 +1,4 @@
-#include "server/cli/command_helpers.h"
+#include "command_line/command_helpers.h"
 
 #include <cstdio>
 #include <string_view>

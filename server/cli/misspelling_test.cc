@@ -1,19 +1,19 @@
 // Tests how `quorate` answers misspelled commands and flags.
-#include "server/cli/command_helpers.h"
+#include "command_line/command_helpers.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <initializer_list>
 
-#include "server/cli/command_line_test.h"
+#include "command_line/command_line_test.h"
 #include "server/cli/commands.h"
 
 namespace quorate::cli {
 namespace {
 
-using testing::HasSubstr;
-using testing::StartsWith;
+using ::testing::HasSubstr;
+using ::testing::StartsWith;
 
 CapturedRun quorate(std::initializer_list<const char*> words) {
   return run_quietly(quorate_program(), words);

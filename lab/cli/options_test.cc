@@ -6,14 +6,13 @@
 #include <string>
 #include <utility>
 
+#include "command_line/command_line_test.h"
 #include "lab/cli/commands.h"
-#include "server/cli/command_line_test.h"
 
 namespace quorate::cli {
 namespace {
 
 using testing::HasSubstr;
-using testing::StartsWith;
 
 CapturedRun lab(std::initializer_list<const char*> words) {
   return run_quietly(lab_program(), words);
@@ -22,18 +21,12 @@ CapturedRun lab(std::initializer_list<const char*> words) {
 TEST(LabWords, AnErrorForATooLargeNumberNamesItsOption) {
   for (const char* number : {"99999999999999999999", "9223372036854775808"}) {
     for (const auto& [command, option] :
-         {std::pair{"sim", "--seed"}, std::pair{"lab", "--seed"}, std::pair{"check", "--states"}}) {
+         {std::pair{"course", "--seed"}, std::pair{"check", "--states"}}) {
       const CapturedRun said = lab({command, option, number});
       EXPECT_EQ(said.code, 2) << command;
       EXPECT_THAT(said.error, HasSubstr(std::string{option} + ": Value " + number)) << command;
     }
   }
-}
-
-TEST(LabWords, AnErrorForAnUnknownFlagNamesASimilarOne) {
-  EXPECT_THAT(
-      lab({"bench", "fleet", "--stps", "3"}).error,
-      StartsWith("quorate-lab bench fleet: there is no flag --stps; the nearest is --steps\n"));
 }
 
 TEST(LabWords, ADirectoryCannotBeReplayed) {

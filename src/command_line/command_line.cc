@@ -1,4 +1,4 @@
-#include "server/cli/command_line.h"
+#include "command_line/command_line.h"
 
 #include <malloc.h>
 
@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "base/text.h"
-#include "quorate/version.h"
 
 namespace quorate::cli {
 namespace {
@@ -88,7 +87,7 @@ int run_command_line(const Program& program, int argc, char** argv) {
   }
   CLI::App app{program.about};
   app.name(program.name);
-  app.set_version_flag("--version", fmt::format("{} {}", program.name, describe(kHeaderVersion)),
+  app.set_version_flag("--version", fmt::format("{} {}", program.name, QUORATE_VERSION),
                        "Print the version and exit");
   app.formatter(std::make_shared<HelpFormatter>());  // the subcommands inherit it
   app.require_subcommand(0, 1);

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "env/posix/env.h"
-#include "lab/cli/commands.h"
+#include "lab/server_cli/commands.h"
 #include "lab/trial/trial.h"
 
 namespace quorate::cli {

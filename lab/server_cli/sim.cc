@@ -13,17 +13,17 @@
 #include <utility>
 #include <vector>
 
-#include "lab/cli/commands.h"
+#include "command_line/command_helpers.h"
 #include "lab/cli/progress.h"
 #include "lab/cli/save_timeline.h"
 #include "lab/cli/sweep.h"
 #include "lab/explorer/shrink.h"
 #include "lab/explorer/step.h"
+#include "lab/server_cli/commands.h"
 #include "lab/sim/runtime/cluster.h"
 #include "lab/sim/runtime/liveness.h"
 #include "lab/sim/server/cluster.h"
 #include "lab/sim/server/recovery_run.h"
-#include "server/cli/command_helpers.h"
 
 namespace quorate::cli {
 namespace {

@@ -12,9 +12,9 @@
 #include <string>
 #include <string_view>
 
+#include "command_line/command_helpers.h"
 #include "env/posix/env.h"
-#include "lab/cli/commands.h"
-#include "server/cli/command_helpers.h"
+#include "lab/server_cli/commands.h"
 #include "server/http/server.h"
 
 namespace quorate::web {

@@ -1,4 +1,4 @@
-// `quorate-lab lab`: runs the tests of the MIT labs with cores in virtual time.
+// `quorate-lab course`: runs the tests of the MIT labs with cores in virtual time.
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdint>
@@ -12,18 +12,18 @@
 #include <vector>
 
 #include "base/trace_record.h"
+#include "command_line/command_helpers.h"
 #include "lab/cli/commands.h"
 #include "lab/cli/progress.h"
 #include "lab/cli/save_timeline.h"
 #include "lab/course/report.h"
 #include "lab/course/runner.h"
 #include "lab/explorer/shrink.h"
-#include "server/cli/command_helpers.h"
 
 namespace quorate::cli {
 namespace {
 
-struct LabArguments {
+struct CourseArguments {
   std::vector<std::string> filters;
   std::uint64_t runs = 1;
   std::uint64_t seed = 1;
@@ -63,7 +63,7 @@ int nothing_matches(const std::vector<std::string>& filters) {
   for (const lab::Scenario& scenario : lab::all_scenarios()) {
     names += "\n  " + std::string{scenario.name};
   }
-  std::fprintf(stderr, "quorate-lab lab: no test has '%s' in its name; the tests are:%s\n",
+  std::fprintf(stderr, "quorate-lab course: no test has '%s' in its name; the tests are:%s\n",
                filter.c_str(), names.c_str());
   return 2;
 }
@@ -71,7 +71,7 @@ int nothing_matches(const std::vector<std::string>& filters) {
 // Saves a run as the page of --html. If a test has failed, tries more seeds of it, and saves the
 // run with the fewest messages that fails in the same way. Otherwise, saves the first run. Returns
 // false if the page cannot be written.
-bool save_lab_page(const LabArguments& arguments, const std::vector<lab::Runs>& all) {
+bool save_course_page(const CourseArguments& arguments, const std::vector<lab::Runs>& all) {
   constexpr std::size_t kSeedsToTry = 200;
   const auto failed = std::ranges::find_if(all, &lab::Runs::failed);
   lab::Runs runs = failed != all.end() ? *failed : all.front();
@@ -100,7 +100,7 @@ bool save_lab_page(const LabArguments& arguments, const std::vector<lab::Runs>& 
   return save_timeline(page, arguments.html);
 }
 
-int run_lab(const LabArguments& arguments) {
+int run_course(const CourseArguments& arguments) {
   lab::Plan plan{.scenarios = select(arguments.filters),
                  .runs = arguments.runs,
                  .seed = arguments.seed,
@@ -133,28 +133,28 @@ int run_lab(const LabArguments& arguments) {
   if (arguments.table) {
     print_out(lab::table(all));
   }
-  const bool saved = arguments.html.empty() || save_lab_page(arguments, all);
+  const bool saved = arguments.html.empty() || save_course_page(arguments, all);
   print_out(std::to_string(passed) + " passed, " + std::to_string(plan.total() - passed) +
             " failed");
   return passed == plan.total() && saved ? 0 : 1;
 }
 
-constexpr const char* kLabExamples = R"(
+constexpr const char* kCourseExamples = R"(
 Examples:
-  quorate-lab lab                              run all tests, in a few seconds
-  quorate-lab lab Backup2B --seed 17 --trace   run one test, and print every step of every core
-  quorate-lab lab 2A --runs 10000              run the election tests with 10,000 seeds
+  quorate-lab course                              run all tests, in a few seconds
+  quorate-lab course Backup2B --seed 17 --trace   run one test, and print every step of every core
+  quorate-lab course 3A --runs 10000              run the election tests with 10,000 seeds
 
 docs/learning/lab-suite.md describes the tests.
 )";
 
 }  // namespace
 
-void add_lab_command(CLI::App& app, int& exit_code) {
-  const auto arguments = std::make_shared<LabArguments>();
+void add_course_command(CLI::App& app, int& exit_code) {
+  const auto arguments = std::make_shared<CourseArguments>();
   CLI::App* command = app.add_subcommand(
-      "lab", "Run the 28 tests of the Raft labs of MIT 6.5840 with Quorate's core");
-  command->footer(kLabExamples);
+      "course", "Run the 28 tests of the Raft labs of MIT 6.5840 with Quorate's core");
+  command->footer(kCourseExamples);
   command->add_option("FILTER", arguments->filters,
                       "Name of a test, or a part of several names; the default is all tests");
   command->add_option("--runs", arguments->runs, "Number of seeds with which each test runs")
@@ -176,7 +176,7 @@ void add_lab_command(CLI::App& app, int& exit_code) {
                       "Save the shortest run that fails as a page, or else the first run");
   command->add_flag("--table", arguments->table,
                     "Print a Markdown table that compares the medians with the course's figures");
-  command->callback([arguments, &exit_code] { exit_code = run_lab(*arguments); });
+  command->callback([arguments, &exit_code] { exit_code = run_course(*arguments); });
 }
 
 }  // namespace quorate::cli

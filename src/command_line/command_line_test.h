@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "server/cli/command_line.h"
+#include "command_line/command_line.h"
 
 namespace quorate::cli {
 

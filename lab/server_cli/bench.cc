@@ -16,8 +16,8 @@
 #include "lab/bench/fleet/fleet.h"
 #include "lab/bench/local_cluster.h"
 #include "lab/bench/member.h"
-#include "lab/cli/commands.h"
 #include "lab/cli/progress.h"
+#include "lab/server_cli/commands.h"
 
 namespace quorate::cli {
 namespace {
