@@ -110,6 +110,10 @@ func guessLog(all samples, layout *probe.Layout) (misplaced string) {
 		paths = append(paths, path)
 	}
 	sort.Strings(paths)
+	if path := unusedLog(all, paths); path != "" {
+		layout.Log, layout.Dummies = path, all.firstStart().Logs[path].Length
+		return ""
+	}
 	path := choose(paths, logName, func(path string) (fits bool) {
 		for _, candidate := range snapshotCandidates(all, *layout) {
 			candidate.Log, candidate.Dummies = path, all.firstStart().Logs[path].Length
@@ -129,6 +133,14 @@ func guessLog(all samples, layout *probe.Layout) (misplaced string) {
 		*layout = layouts[path]
 	}
 	return misplaced
+}
+
+// unusedLog returns the log of a solution of part A, which has no entries that could confirm it.
+func unusedLog(all samples, paths []string) string {
+	return choose(matching(paths, logName), logName, func(path string) bool {
+		dummies := all.firstStart().Logs[path].Length
+		return dummies <= 1 && all.share(func(s probe.Sample) bool { return s.Logs[path].Length == dummies }) == 1
+	})
 }
 
 // snapshotCandidates returns a layout for each field that follows the index of the snapshot, the most

@@ -289,6 +289,16 @@ func TestAFieldThatTheMessagesContradictIsNotUsed(t *testing.T) {
 	expect(t, header, `"unsure":[`, `"log"`, `"commit"`, `"messages"`)
 }
 
+// Without a confirmed log, the page would not explain failed elections.
+func TestTheLogOfPartANeedsNoEntries(t *testing.T) {
+	src := copyCourse(t, "rf.disk.Entries = append(rf.disk.Entries, Entry{rf.disk.Epoch, command})", "")
+	raftcheck(t, src, "-run FailAgree -seeds 1", 1)
+	header, _, _ := strings.Cut(tracesOf(t, src)["TestFailAgree1 seed 1"], "\n")
+	if header == "" || strings.Contains(header, `"log"`) {
+		t.Errorf("the log is in doubt: %s", header)
+	}
+}
+
 // The page would take each vote for a refusal, and prove that each leader lacks a majority.
 func TestAnIntegerIsNotTakenForABool(t *testing.T) {
 	src := copyCourse(t, "Success    bool", "Success bool; VoteGranted int")

@@ -393,6 +393,18 @@ exit status 2`;
   await screenshot(page, "foreign-panic");
 });
 
+await test("a negative index is not blamed on a variable that points beyond the log", async () => {
+  const page = await open(PAGE);
+  const lines = [...ELECTED, ["state", 0, state("leader", 1, 0, { nextIndex: [1, 1, 5] })]];
+  const leadWith = async (index) => {
+    const failure = `panic: runtime error: index out of range [${index}]`;
+    await drop(page, ofCommand(1, lines, { kind: "panic", failure, server: 0, where: "apply, raft.go:9" }));
+    return textOf(page, ".lead");
+  };
+  assert.match(await leadWith(1), /beyond the end/);
+  assert.doesNotMatch(await leadWith(-1), /beyond the end/);
+});
+
 await test("a failed limit of the course names the server that has exceeded it", async () => {
   const page = await open(PAGE);
   const lines = replicated([{ term: 1 }, { term: 1 }], [{ term: 1 }]);

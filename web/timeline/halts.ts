@@ -201,7 +201,7 @@ function clueAbout(reason: string, event: RunEvent, foreign: ForeignTrace, arriv
   const fits = (index: number, value: number) =>
     Math.abs(value - snapshot - index) <= 2 ||
     Math.abs(value - index) <= 1 ||
-    (value > end && index > end - snapshot - 2 && index <= value - snapshot);
+    (value > end && index >= 0 && index > end - snapshot - 2 && index <= value - snapshot);
   const variable = variables.find(({ value }) => indexes.some((index) => fits(index, value)));
   if (!variable) {
     return undefined;

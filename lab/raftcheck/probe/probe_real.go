@@ -3,10 +3,14 @@
 
 package raft
 
-import "unsafe"
+import (
+	"time"
+	"unsafe"
+)
 
 const isVirtual = false
 
 func startClock()            {}
 func noteBlockedGoroutines() {}
+func skipTime(time.Duration) {}
 func labels() unsafe.Pointer { return nil }

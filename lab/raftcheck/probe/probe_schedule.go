@@ -45,7 +45,23 @@ func randomDelay(max time.Duration) time.Duration {
 	return time.Duration(random.Int63n(int64(slowdown * max)))
 }
 
+const (
+	maxFreeze      = 100 * time.Millisecond
+	freezeInterval = 400 * time.Millisecond // at least
+)
+
+var nextFreeze time.Duration
+
+// maybeFreeze pauses the whole process, as a loaded machine does. All timers that are due then fire together.
+func maybeFreeze() {
+	if isVirtual && settings.IsBusy && !isStarting && TraceClock() >= nextFreeze && random.Intn(16) == 0 {
+		skipTime(time.Duration(random.Int63n(int64(maxFreeze))))
+		nextFreeze = TraceClock() + freezeInterval
+	}
+}
+
 func maybePause() {
+	maybeFreeze()
 	if !isVirtual || isStarting || random.Intn(pauseInterval) != 0 {
 		return
 	}

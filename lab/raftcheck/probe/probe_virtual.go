@@ -31,6 +31,8 @@ func startClock() {
 	go keepHouse()
 }
 
+func skipTime(length time.Duration) { runtime.StartVirtualRun(random.Uint64(), int64(length)) }
+
 func labels() unsafe.Pointer { return runtime.Labels() }
 
 const (
