@@ -1,6 +1,6 @@
 # The documentation site. `make docs` builds it, and `mkdocs serve` then shows each change at once.
 site_name: Quorate
-site_description: A Raft library and an etcd-compatible key-value server in C++20
+site_description: Raft consensus in C++20, as a library and as an etcd-compatible server
 site_dir: build/site
 strict: true
 use_directory_urls: false
@@ -32,8 +32,8 @@ markdown_extensions:
 
 nav:
   - Home:
-      - README.md
-      - Introduction: source/README.md
+      - Introduction: index.md
+      - contents.md
       - 中文简介: source/README.zh-CN.md
       - evidence.md
       - Changes: source/CHANGELOG.md
@@ -95,10 +95,12 @@ nav:
           - library/from-nuraft.md
           - library/from-braft.md
   - Learning:
-      - learning/playground.md
-      - learning/rules.md
       - learning/course.md
       - learning/course.zh-CN.md
+      - learning/playground.md
+      - learning/rules.md
+      - learning/raftcheck.md
+      - learning/raftcheck.zh-CN.md
       - learning/lab-suite.md
       - learning/simulator.md
       - learning/timeline.md

@@ -93,7 +93,7 @@ Examples:
   quorate-lab timeline test.log --html test.html                     your own Raft
   quorate-lab timeline a.trace b.trace c.trace --html cluster.html   three Quorate servers
 
-docs/learning/course.md shows how to trace your own Raft. The page names its first mistake.
+docs/learning/raftcheck.md shows how to trace your own Raft. The page names its first mistake.
 The clocks of Quorate servers may differ, because the page orders their events by their messages.
 docs/learning/timeline.md describes the page.
 )";

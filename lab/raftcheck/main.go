@@ -1,5 +1,5 @@
 // Command raftcheck runs the tests of MIT 6.824 / 6.5840 with many seeds in virtual time, and
-// explains their failures. docs/learning/course.md describes its use.
+// explains their failures. docs/learning/raftcheck.md describes its use.
 //
 // The command works in these steps, and changes none of the student's files:
 //

@@ -177,5 +177,5 @@ func notCompiling(messages string) error {
 
 func unknownFramework(reason string) error {
 	return fmt.Errorf("unknown framework: %s.\nraftcheck knows the labs of MIT 6.824 / 6.5840 from 2020 to 2026. "+
-		"For another program, trace by hand: docs/learning/course.md shows how", reason)
+		"For another program, trace by hand: docs/learning/raftcheck.md shows how", reason)
 }

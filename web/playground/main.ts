@@ -57,6 +57,10 @@ function createHeader(player: Player) {
     size.label,
     html("button", { class: "bare", onclick: () => newRun() }, say("New run", "重新开始")),
     createShareButton(player),
+    // On the documentation site, the README is the neighbour of this page.
+    ...(location.pathname.endsWith("/playground.html")
+      ? [html("a", { class: "link small", href: "index.html" }, say("About Quorate", "关于 Quorate"))]
+      : []),
   );
   let shown: unknown[] = [];
   function render() {

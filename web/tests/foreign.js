@@ -146,8 +146,8 @@ await test("the page names each mistake, and says whether the trace proves it", 
   }
 });
 
-await test("the tested mistakes include the table of the course page", () => {
-  const [table] = /^\| mistake \| NAME[^#]*/m.exec(readFileSync(`${ROOT}docs/learning/course.md`, "utf8"));
+await test("the tested mistakes include the elections of the course page", () => {
+  const [table] = /^\| mistake \| result[^#]*/m.exec(readFileSync(`${ROOT}docs/learning/course.md`, "utf8"));
   for (const name of table.match(/(?<=`)[a-z]+-[a-z-]+(?=`)/g)) {
     assert.ok(name in PROVEN || name in SUSPECTED, name);
   }

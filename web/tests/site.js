@@ -27,7 +27,19 @@ await test("the search finds symptoms, flags and metrics, but no source code", a
     ["add a node", "library/membership.html"],
     ["backpressure", "(library/requests|server/limits).html"],
     ["how do I replace a dead node", "(server/members|library/membership).html"],
-    ["flaky test", "learning/course.html"],
+    ["flaky test", "learning/raftcheck.html"],
+    ["rpc error: code = Unavailable desc = etcdserver: no leader", "server/troubleshooting.html"],
+    [
+      "x509: certificate has expired or is not yet valid: current time 2027-01-03",
+      "server/troubleshooting.html",
+    ],
+    ["request cluster ID mismatch (got 8f1c want 3a7d)", "server/troubleshooting.html"],
+    [
+      "this member stays stopped, because there would be two clusters: member 8f1c at 10.0.0.1:2380",
+      "#split-brain",
+    ],
+    ["forgot root password", "server/permissions.html"],
+    ["leader change callback", "library/requests.html"],
     ["--bcrypt-cost", "#--bcrypt-cost"],
     ["etcd_server_has_leader", "#etcd_server_has_leader"],
     ["etcdserver: too many watches", "server/limits.html"],
@@ -62,14 +74,18 @@ await test("the navigation leads to the C++ API", async () => {
   await screenshot(page, "site-api-class");
 });
 
-await test("the playground elects a leader", async () => {
+await test("the playground elects a leader, and leads to the README", async () => {
   const page = await open(`${SITE}/learning/playground.html`);
   await page.getByRole("link", { name: "Open the playground" }).click();
   await page.locator(".node .role", { hasText: "leader" }).first().waitFor();
+  await screenshot(page, "site-playground");
+  await page.getByRole("link", { name: "About Quorate" }).click();
+  await page.getByText("make demo").first().waitFor();
+  await screenshot(page, "site-front");
 });
 
-await test("the course page leads to the timeline, which reads a trace", async () => {
-  const page = await open(`${SITE}/learning/course.html`);
+await test("the page of raftcheck leads to the timeline, which reads a trace", async () => {
+  const page = await open(`${SITE}/learning/raftcheck.html`);
   await screenshot(page, "site-course");
   await page.getByRole("link", { name: "Open the timeline" }).click();
   const [, example] = readFileSync(`${ROOT}docs/reference/formats/trace.md`, "utf8").split("```");

@@ -272,7 +272,10 @@ await test("an error names a file that cannot be used", () => {
   const errorOf = (...words) => String(spawnSync(`${BUILD}/quorate-lab`, words, { cwd: folder }).stderr);
   assert.match(errorOf("timeline", "missing", "--html", "a.html"), /missing cannot be read/);
   assert.match(errorOf("timeline", "votes.txt", "--html", "a.html"), /votes.txt contains no trace/);
-  assert.match(errorOf("course", "InitialElection", "--html", "/nowhere/a.html"), /--html: \/nowhere\/a.html: /);
+  assert.match(
+    errorOf("course", "InitialElection", "--html", "/nowhere/a.html"),
+    /--html: \/nowhere\/a.html: /,
+  );
 });
 
 await test("the page is accessible in both themes, in Chinese and on a phone", async () => {

@@ -223,7 +223,7 @@ function showStart(...errors: Child[]) {
     "For a solution of the MIT labs, the command raftcheck makes this page for you. For another program, save its trace in a file, and drop this file here. It stays on your computer. ",
     "如果是 MIT 实验的解答，raftcheck 命令会替你生成这个页面。如果是其他程序，请把它的记录存成文件，再把文件拖到这里。文件不会离开你的电脑。",
   );
-  const guide = say("learning/course", "learning/course.zh-CN");
+  const guide = say("learning/raftcheck", "learning/raftcheck.zh-CN");
   document.body.replaceChildren(
     header([]),
     html(
@@ -236,7 +236,7 @@ function showStart(...errors: Child[]) {
         text,
         location.protocol === "file:"
           ? html("code", {}, `docs/${guide}.md`)
-          : html("a", { href: `${guide}.html` }, say("Read how.", "查看步骤。")),
+          : html("a", { class: "link", href: `${guide}.html` }, say("Read how.", "查看步骤。")),
       ),
       input,
       noticeOf(errors),

@@ -10,7 +10,7 @@
 //	first in Kill:               rf.mu.Crash() // only if there is a Kill
 //
 // Without the call of Start, a Tracer is only a mutex. In Quorate's documentation,
-// learning/course.md has an example, and reference/formats/trace.md describes the output.
+// learning/raftcheck.md has an example, and reference/formats/trace.md describes the output.
 //
 // SPDX-License-Identifier: Apache-2.0
 

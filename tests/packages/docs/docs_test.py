@@ -105,7 +105,7 @@ def test_the_tutorial(home, terminals, pytestconfig):
 def test_readme(home, terminals):
     counter = blocks("README.md", "sh")[1][1]
     (home / "build").symlink_to(BUILD)
-    commands = counter.removeprefix("make build\n")
+    commands = counter.removeprefix("make counter\n")
     survives_kill_9(terminals, commands, commands.splitlines()[0].replace("--new ", ""), home, (5, 1), ("5", "6"))
 
 
