@@ -1,9 +1,10 @@
 # Makes and tests the files of a release, and attaches them to a draft. A maintainer signs and publishes the draft
-# (docs/internals/releasing.md).
+# (docs/internals/releasing.md). A run that is started by hand is a trial: it leaves the files as an artifact.
 name: Release
 on:
   push:
     tags: ["v*"]
+  workflow_dispatch:
 permissions:
   contents: read
 jobs:
@@ -22,10 +23,11 @@ jobs:
     needs: [test, files]
     uses: ./.github/workflows/in-debian.yml
     with:
-      command: make release
+      command: DEBEMAIL='${{ vars.DEBEMAIL }}' REGISTRY_HOST='${{ vars.REGISTRY_HOST }}' make release
       artifact: dist
   draft:
     needs: build
+    if: github.event_name == 'push'
     runs-on: ubuntu-24.04
     permissions:
       contents: write

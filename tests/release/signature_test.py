@@ -1,5 +1,7 @@
 """Tests the signature of a release. A copy of scripts/release makes only the Helm chart, which needs no compiler."""
 
+import os
+import re
 import shutil
 
 import pytest
@@ -77,3 +79,46 @@ def test_an_unusable_key_is_refused_before_the_build(dist, keys, key):
     done = try_release(dist, "--key", key, "chart")
     assert done.returncode == 1 and f"cannot sign with the key '{key}'" in done.stderr
     assert not dist.exists()
+
+
+@pytest.fixture
+def publish(dist, keys):
+    """Signs a release with a real chart. Returns a function that publishes it, with programs that only note their arguments."""
+    root, registry = dist.parent, {"REGISTRY_HOST": "registry.invalid", "GITHUB_REPOSITORY": "Owner/Name", "SOURCE_DATE_EPOCH": "1"}
+    assert run(root / "scripts/release", "chart", env=registry).returncode == 0
+    name = next(dist.glob("*.tgz")).stem
+    (dist / f"{name}-oci.tar").write_text("an image")
+    assert run("tar", "-czf", dist / f"{name}-site.tar.gz", "LICENSE", cwd=root).returncode == 0
+    (dist / "SHA256SUMS").write_text(run("sh", "-c", "sha256sum quorate*", cwd=dist).stdout)
+    release(dist, "--key", "maintainer", "sign")
+    export_key(keys["maintainer"], root / "packaging")
+    shutil.copytree(ROOT / "server/api", root / "server/api")
+    for program in "skopeo", "helm":
+        (root / program).write_text(f'#!/bin/sh\necho "$@" >>{root}/pushed\n')
+        (root / program).chmod(0o755)
+
+    def pushed():
+        done = run(root / "scripts/release", "publish", env=registry | {"PATH": f"{root}:{os.environ['PATH']}"})
+        assert (done.returncode == 0) == (root / "pushed").exists() == (root / "build/published-site/LICENSE").exists(), done.stderr
+        return (root / "pushed").read_text() if done.returncode == 0 else None
+
+    return pushed
+
+
+def test_all_published_addresses_follow_from_the_repository(dist, publish):
+    assert re.findall(r"://registry.invalid/owner/name/([a-z]+)", publish()) == ["quorate", "etcd", "charts"]
+    values = run("tar", "-xOf", next(dist.glob("*.tgz")), "quorate/values.yaml").stdout
+    assert "repository: registry.invalid/owner/name/quorate\n" in values
+
+
+@pytest.mark.parametrize("mistake", ["changed", "omitted", "other key", "unsigned"])
+def test_only_files_that_the_owner_has_signed_are_published(dist, publish, mistake):
+    sums = dist / "SHA256SUMS"
+    if mistake == "changed":
+        next(dist.glob("*-oci.tar")).write_text("another image")
+    elif mistake == "unsigned":
+        (dist / "SHA256SUMS.asc").unlink()
+    else:
+        sums.write_text(re.sub(".*-oci.tar\n", "", sums.read_text()) if mistake == "omitted" else sums.read_text())
+        release(dist, "--key", "maintainer" if mistake == "omitted" else "other", "sign")
+    assert publish() is None

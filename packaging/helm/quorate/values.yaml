@@ -1,7 +1,7 @@
 # docs/server/helm.md explains how to install, resize, back up and restore the cluster.
 
 image:
-  # Required: the repository to which you have copied the image.
+  # The repository of the image. A published chart names it, and otherwise you must set it.
   repository: ""
   # The default is the version of this chart.
   tag: ""
