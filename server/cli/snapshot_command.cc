@@ -92,16 +92,16 @@ void warn_about(const kv::StoreLosses& losses, const std::string& damage) {
                last ? std::to_string(*last) : "the end");
   }
   if (!losses.revisions.empty()) {
-    fmt::print(
-        stderr,
-        "WARNING: the keys of these changes may be missing, have older values, or be back "
-        "after a\ndeletion. Later transactions that compare revisions may be missing too.\n");
-  }
-  if (losses.position) {
     fmt::print(stderr,
-               "WARNING: the store has lost its position in the log, so the newest writes are "
-               "missing. Their\nkeys may be missing, have older values, or be back after a "
-               "deletion.\n");
+               "WARNING: the keys of these changes may be missing, have older values, or be back "
+               "after a\ndeletion. Later transactions may have taken another branch than on the "
+               "member.\n");
+  }
+  if (losses.log) {
+    fmt::print(stderr,
+               "WARNING: the newest writes are missing, because the store has lost its position in "
+               "the log, or\na value that a transaction compares. Their keys may be missing, have "
+               "older values, or be back\nafter a deletion.\n");
   }
   if (losses.leases) {
     fmt::print(stderr, "WARNING: some leases are lost. Their keys got leases of {} seconds.\n",

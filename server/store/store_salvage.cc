@@ -9,6 +9,7 @@
 #include <absl/functional/function_ref.h>
 
 #include "base/assert.h"
+#include "server/store/command_codec.h"
 #include "server/store/record_format.h"
 #include "server/store/store_progress.h"
 #include "server/store/store_transfer.h"
@@ -162,8 +163,11 @@ class Salvage {
     };
     const auto lost = is_lost(read_all());
     QUORATE_RETURN_IF_ERROR(lost);
-    losses_.position = *lost;
-    return *lost ? Result<void>{} : into_.write(batch);
+    losses_.log = *lost;
+    if (*lost) {
+      return {};
+    }
+    return into_.write(batch);
   }
 
   Result<void> read_leases_and_auth() {
@@ -297,10 +301,54 @@ Result<StoreOutcome> execute_as_server(Store& store, Request request) {
   return std::move(outcomes.front());
 }
 
+Compare is_placeholder(std::string_view key) {
+  Compare compare;
+  compare.key = key;
+  compare.target = CompareTarget::kValue;
+  compare.value = kPlaceholder;
+  return compare;
+}
+
+bool compares_value_of(const TxnRequest& txn, std::string_view key) {
+  const auto is_of_value = [key](const Compare& compare) {
+    return compare.target == CompareTarget::kValue &&
+           KeyRange{compare.key, compare.range_end}.contains(key);
+  };
+  const auto does_so_too = [key](const RequestOp& op) {
+    const auto* const nested = std::get_if<TxnRequest>(&op.request);
+    return nested != nullptr && compares_value_of(*nested, key);
+  };
+  return std::ranges::any_of(txn.compare, is_of_value) ||
+         std::ranges::any_of(txn.success, does_so_too) ||
+         std::ranges::any_of(txn.failure, does_so_too);
+}
+
 }  // namespace
 
 Result<StoreLosses> salvage_store(const EngineReader& damaged, StorageEngine& into) {
   return Salvage{damaged, into}.run();
+}
+
+Result<bool> compares_lost_value(Store& store, const StoreLosses& losses,
+                                 std::string_view command) {
+  const auto decoded = decode_command(command);
+  const auto* const txn = decoded ? std::get_if<TxnRequest>(&decoded->request) : nullptr;
+  if (txn == nullptr) {
+    return false;
+  }
+  Caller caller;
+  caller.server = true;
+  for (const std::string& key : losses.keys) {
+    if (compares_value_of(*txn, key)) {
+      const auto outcome = store.read(caller, TxnRequest{{is_placeholder(key)}, {}, {}});
+      QUORATE_RETURN_IF_ERROR(outcome);
+      QUORATE_ASSERT(outcome->refusal == StoreRefusal::kNone);
+      if (std::get<TxnResponse>(outcome->response).succeeded) {
+        return true;
+      }
+    }
+  }
+  return false;
 }
 
 Result<void> remove_placeholders(Store& store, StoreLosses& losses) {
@@ -308,12 +356,9 @@ Result<void> remove_placeholders(Store& store, StoreLosses& losses) {
     QUORATE_RETURN_IF_ERROR(execute_as_server(store, AlarmRequest{false, alarm}));
   }
   for (const std::string& key : std::exchange(losses.keys, {})) {
-    Compare is_placeholder;
-    is_placeholder.key = key;
-    is_placeholder.target = CompareTarget::kValue;
-    is_placeholder.value = kPlaceholder;
     const RequestOp deletion{DeleteRangeRequest{.key = key, .range_end = {}}};
-    const auto outcome = execute_as_server(store, TxnRequest{{is_placeholder}, {deletion}, {}});
+    const auto outcome =
+        execute_as_server(store, TxnRequest{{is_placeholder(key)}, {deletion}, {}});
     QUORATE_RETURN_IF_ERROR(outcome);
     QUORATE_ASSERT(outcome->refusal == StoreRefusal::kNone);
     if (std::get<TxnResponse>(outcome->response).succeeded) {

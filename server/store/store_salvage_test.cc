@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "server/store/command_codec.h"
 #include "server/store/record_format.h"
 #include "server/store/store_fixture_test.h"
 
@@ -67,6 +68,11 @@ class StoreSalvage : public testing::Test, public StoreFixture {
     saved.files() = images;
     saved.crash();
     for (const Request& request : log) {
+      const std::string command = encode(StoreCommand{{}, request});
+      if (compares_lost_value(saved.store(), losses, command).value()) {
+        losses.log = true;
+        break;
+      }
       saved.apply(request);
     }
     EXPECT_TRUE(remove_placeholders(saved.store(), losses));
@@ -95,7 +101,7 @@ TEST_F(StoreSalvage, AnIntactStoreLosesOnlyItsHistory) {
   const StoreLosses losses = salvage();
   EXPECT_THAT(losses.keys, IsEmpty());
   EXPECT_THAT(losses.revisions, IsEmpty());
-  EXPECT_FALSE(losses.auth || losses.leases || losses.position);
+  EXPECT_FALSE(losses.auth || losses.leases || losses.log);
   EXPECT_TRUE(saved.range(all()).response == range(all()).response);
   EXPECT_EQ(saved.store().keys().compacted(), revision());
   EXPECT_EQ(saved.store().leases().find(7)->granted_ttl, 60);
@@ -166,13 +172,29 @@ TEST_F(StoreSalvage, TheLogFindsTheRevisionsOfLostKeys) {
   EXPECT_THAT(saved.pairs({.key = "k0", .range_end = "k10"}), ElementsAre("k0=second"));
 }
 
+TEST_F(StoreSalvage, TheLogEndsBeforeATransactionThatComparesALostValue) {
+  damage({2, 0}, {3, 0});
+  const auto deletes_k5_unless = [](std::string_view key, std::string_view value) {
+    Compare has_value;
+    has_value.key = key;
+    has_value.target = CompareTarget::kValue;
+    has_value.value = value;
+    return TxnRequest{{has_value}, {}, {{DeleteRangeRequest{.key = "k5", .range_end = {}}}}};
+  };
+  const TxnRequest nested{{}, {{deletes_k5_unless("k1", "first")}}, {}};
+  EXPECT_TRUE(salvage({PutRequest{"k0", "second"}, deletes_k5_unless("k0", "second"),
+                       deletes_k5_unless("k2", "first"), PutRequest{"k2", "second"}, nested})
+                  .log);
+  EXPECT_THAT(saved.pairs(all()), testing::IsSupersetOf({"k2=second", "k5=first"}));
+}
+
 TEST_F(StoreSalvage, TheLossOfUsersLeasesAndThePositionIsReported) {
   apply(LeaseGrantRequest{7, 60});
   apply(RoleAddRequest{"reader"});
   put("k1", "second", 7);
   damaged.blocks = {{"!", "q"}};
   const StoreLosses losses = salvage();
-  EXPECT_TRUE(losses.auth && losses.leases && losses.position);
+  EXPECT_TRUE(losses.auth && losses.leases && losses.log);
   EXPECT_EQ(saved.pairs(all()), pairs(all()));
   EXPECT_EQ(saved.revision(), revision());
   EXPECT_EQ(saved.store().leases().find(7)->granted_ttl, kTtlOfLostLease);

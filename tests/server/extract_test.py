@@ -173,7 +173,8 @@ def only_member(cluster, file, restore):
     for batch in range(30):
         values = {f"k{batch:02}{i:02}": random.Random(f"{batch}/{i}").randbytes(500).hex() for i in range(100)}
         values |= {"k0777": MARK} if batch == 7 else {}
-        first.call("kv/txn", success=[{"request_put": {"key": encoded(key), "value": encoded(value)}} for key, value in values.items()])
+        puts = [{"request_put": {"key": encoded(key), "value": encoded(value)}} for key, value in values.items()]
+        first.call("kv/txn", success=puts)
     first.call("auth/role/add", name=MARK.upper())
     first.etcdctl("snapshot", "save", file)
     member = restore()
@@ -187,12 +188,19 @@ def only_member(cluster, file, restore):
     return member
 
 
+def damage(member, text):
+    """Damages the text in the store. The Raft snapshot has its own copy if RocksDB has just rewritten the table."""
+    assert change_a_byte(member.data / "member/store", text.encode())
+    while change_a_byte(member.data / "member/node/snapshots", text.encode()):
+        pass
+
+
 def values_in(found):
     return {base64.b64decode(each["key"]).decode(): each["value"] for each in found["keys"] or []}
 
 
 def test_the_intact_keys_of_a_damaged_only_member_can_be_saved(etcd, only_member, extract, restore):
-    assert change_a_byte(only_member.data / "member/store", MARK.encode())
+    damage(only_member, MARK)
     assert "add --skip-damaged" in extract(only_member.data).stderr
     done = extract(only_member.data, flags=["--skip-damaged"])
     missing = re.findall(r'missing: the key "(.*)"', done.stderr)
@@ -203,9 +211,20 @@ def test_the_intact_keys_of_a_damaged_only_member_can_be_saved(etcd, only_member
 
 
 def test_users_and_roles_are_not_dropped_silently(only_member, extract, restore):
-    assert change_a_byte(only_member.data / "member/store", MARK.upper().encode())
+    damage(only_member, MARK.upper())
     assert "ALL USERS AND ROLES ARE LOST" in extract(only_member.data, flags=["--skip-damaged"]).stderr
     assert values_in(content(restore())).keys() == values_in(only_member.expected).keys()
+
+
+def test_the_saved_keys_end_before_a_transaction_that_compares_a_lost_value(only_member, extract, restore):
+    only_member.start()
+    only_member.call("kv/txn", compare=[{"key": encoded("k0777"), "target": "VALUE", "value": encoded(MARK)}],
+                     failure=[{"request_delete_range": {"key": encoded("k0000")}}])
+    only_member.put("later", "write")
+    only_member.kill()
+    damage(only_member, MARK)
+    assert "the newest writes are missing" in extract(only_member.data, flags=["--skip-damaged"]).stderr
+    assert {"k0000", "later"} & set(values_in(content(restore()))) == {"k0000"}
 
 
 def test_a_store_without_one_of_its_tables_gives_the_rest_or_an_error(only_member, folder, file, extract, restore):

@@ -115,9 +115,10 @@ Result<Extracted> write_intact_keys(env::Files& files, Source& source, const Wor
   QUORATE_RETURN_IF_ERROR(env::remove_all(files, work.store()));
   auto losses = salvage_store_copy(source.store, work.store());
   QUORATE_RETURN_IF_ERROR(losses);
-  const auto replayed = source.member && !losses->position
-                            ? source.member->replay(work.store(), ReplayFrom::kSalvagedStore)
-                            : open_store_copy(work.store());
+  const auto replayed =
+      source.member && !losses->log
+          ? source.member->replay(work.store(), ReplayFrom::kSalvagedStore, &*losses)
+          : open_store_copy(work.store());
   QUORATE_RETURN_IF_ERROR(replayed);
   const bool has_corrupt_alarm = replayed->store->settings().is_active(kv::AlarmKind::kCorrupt);
   QUORATE_RETURN_IF_ERROR(kv::remove_placeholders(*replayed->store, *losses));

@@ -184,7 +184,8 @@ Result<std::unique_ptr<kv::Store>> StoppedMember::complete_store(const std::stri
   return std::move(replayed->store);
 }
 
-Result<ReplayedStore> StoppedMember::replay(const std::string& scratch, ReplayFrom from) {
+Result<ReplayedStore> StoppedMember::replay(const std::string& scratch, ReplayFrom from,
+                                            kv::StoreLosses* losses) {
   if (from == ReplayFrom::kStore && files_->exists(paths_.quorate_store())) {
     QUORATE_RETURN_IF_ERROR(copy_store(paths_.quorate_store(), scratch));
   }
@@ -202,7 +203,7 @@ Result<ReplayedStore> StoppedMember::replay(const std::string& scratch, ReplayFr
     configuration_ = group_.snapshot->configuration;  // the members with which the cluster began
   }
   ReplayedStore replayed{std::move(store), applied->last};
-  QUORATE_RETURN_IF_ERROR(apply_log(replayed));
+  QUORATE_RETURN_IF_ERROR(apply_log(replayed, losses));
   return replayed;
 }
 
@@ -221,7 +222,7 @@ Result<void> StoppedMember::install_snapshot(kv::Store& store, const std::string
   return store.restore(copy, "");
 }
 
-Result<void> StoppedMember::apply_log(ReplayedStore& replayed) {
+Result<void> StoppedMember::apply_log(ReplayedStore& replayed, kv::StoreLosses* losses) {
   constexpr std::uint64_t kBatchBytes = std::uint64_t{4} << 20U;
   LogPosition& last = replayed.last;
   // A damaged or outdated log can lack the store's last entry. Its later entries are then stale.
@@ -233,8 +234,16 @@ Result<void> StoppedMember::apply_log(ReplayedStore& replayed) {
     QUORATE_RETURN_IF_ERROR(read);
     for (const Entry& entry : read->entries) {
       if (entry.kind == EntryKind::kCommand) {
-        // A batch of many commands could have changes that do not fit into memory.
         const std::string_view command = entry.payload.text();
+        const Result<bool> stops =
+            losses != nullptr ? kv::compares_lost_value(*replayed.store, *losses, command) : false;
+        QUORATE_RETURN_IF_ERROR(stops);
+        if (*stops) {
+          losses->log = true;
+          replayed.has_whole_log = !has_unknown_losses_;
+          return {};
+        }
+        // A batch of many commands could have changes that do not fit into memory.
         std::vector<kv::StoreOutcome> outcomes;
         QUORATE_RETURN_IF_ERROR(replayed.store->execute_batch({&command, 1}, "", outcomes));
       } else if (entry.kind == EntryKind::kConfiguration) {

@@ -49,8 +49,10 @@ class StoppedMember {
   [[nodiscard]] MemberState state() const;
   // Copies the data into the new folder `scratch`, mostly with symbolic links, and applies the log
   // to it, up to its first lost entry. The log does not record which entries are committed, so this
-  // includes uncommitted ones, as after an election.
-  Result<ReplayedStore> replay(const std::string& scratch, ReplayFrom from);
+  // includes uncommitted ones, as after an election. A salvaged store needs its `losses`, in which
+  // this function notes if it must stop early.
+  Result<ReplayedStore> replay(const std::string& scratch, ReplayFrom from,
+                               kv::StoreLosses* losses = nullptr);
   // Returns the result of replay() for the store. Fails if an entry is lost.
   Result<std::unique_ptr<kv::Store>> complete_store(const std::string& scratch);
   // Returns the members of the last configuration in the log. Requires: complete_store() has
@@ -60,7 +62,7 @@ class StoppedMember {
  private:
   StoppedMember() = default;
   Result<void> install_snapshot(kv::Store& store, const std::string& scratch);
-  Result<void> apply_log(ReplayedStore& replayed);
+  Result<void> apply_log(ReplayedStore& replayed, kv::StoreLosses* losses);
 
   std::unique_ptr<env::Files> files_;
   MemberPaths paths_;
