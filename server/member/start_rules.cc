@@ -113,13 +113,6 @@ bool has_other_peer_urls(const ServerConfig& config, const LocalState& local) {
 
 bool is_from_applicant(const DiscoveryReport& report) { return report.cluster == ClusterId{}; }
 
-// Returns whether the sender has only the id of a known member, because its cluster was founded
-// again.
-bool has_other_incarnation(const LocalState& local, const DiscoveryReport& report) {
-  return contains(local.known_peers.nodes(), report.sender) &&
-         !local.known_peers.knows(report.sender, report.incarnation);
-}
-
 bool is_from_trusted_member(const ServerConfig& config, const LocalState& local,
                             const DiscoveryAnswer& answer) {
   return answer.report && answer.report->cluster == config.cluster &&
@@ -381,7 +374,8 @@ Decision decide_application(const ServerConfig& planned, NodeId id, const Answer
 // ---- --force-new-cluster
 
 // Returns why the flag is not needed or not safe, or an empty text. Counts addresses instead of
-// ids, because the cluster may have replaced members in the meantime.
+// ids, because the cluster may have replaced members in the meantime. The members of a cluster that
+// was founded again count too, because they would go on serving beside this member.
 std::string find_refusal(const ServerConfig& config, const LocalState& local,
                          const Answers& answers) {
   const Configuration& own = local.configuration;
@@ -389,8 +383,7 @@ std::string find_refusal(const ServerConfig& config, const LocalState& local,
   std::set<NodeId> running{config.self};
   std::vector<std::string> addresses;
   for (const DiscoveryAnswer& answer : answers) {
-    if (!answer.report || answer.report->cluster != config.cluster ||
-        has_other_incarnation(local, *answer.report)) {
+    if (!answer.report || answer.report->cluster != config.cluster) {
       continue;
     }
     if (excludes(*answer.report, config.self)) {
@@ -424,7 +417,6 @@ std::string find_refusal(const ServerConfig& config, const LocalState& local,
 
 // A copy needs no lost majority. The other members never connect to it, so they do not learn that
 // it has excluded them. It takes its own peer URLs, or its later members would call the original.
-
 Decision decide_force(const ServerConfig& config, const LocalState& local, const Answers& answers) {
   const bool is_copy = std::ranges::any_of(answers, [&](const DiscoveryAnswer& answer) {
     return answer.report && answer.report->cluster == config.cluster &&

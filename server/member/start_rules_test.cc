@@ -296,7 +296,7 @@ TEST(StartRules, ForceActsOnlyWithoutAMajority) {
          {"foreign hosts", &Facts::answer_as_foreigners, kForce},
          {"a majority", [](Facts& f) { f.answer(2); }, kStop, "give them up, stop them first"},
          {"a cluster that was founded again",
-          [](Facts& f) { f.answer(2).incarnation = Incarnation{9}; }, kForce},
+          [](Facts& f) { f.answer(2).incarnation = Incarnation{9}; }, kStop, "stop them first"},
          {"another member was forced", [](Facts& f) { f.answer_as_forced(2); }, kStop,
           "already continues"},
          {"no store", [](Facts& f) { f.local.force_obstacle = "why"; }, kStop, "why"},
