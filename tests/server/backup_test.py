@@ -927,6 +927,40 @@ def test_only_the_state_just_before_the_deletion_has_jobs_and_needs_no_warning_o
     assert "as of revision %d: 1\n" % older in saved.run("undo", "/k8s/cronjobs/", f"--as-of={older}").stdout
 
 
+def test_undo_warns_of_permissions_whose_deletion_may_have_been_intended(model, saved):
+    revoked, maps = "/k8s/roles/shop/revoked", [f"/k8s/configmaps/shop/{number:02}" for number in range(25)]
+    create_shop(model)
+    model.put_all({key: object_of("Other") for key in (revoked, *maps)})
+    model.delete(revoked)
+    mistake = model.delete("/k8s/configmaps/")
+    saved.save()
+    merged = saved.run("undo", *saved.printed_words())
+    assert re.search(f"become valid again.*\n  {revoked}", merged.stderr) and "raise --as-of" in merged.stderr
+    assert "Warning: the" not in saved.run("undo", "/k8s/", f"--as-of={mistake - 1}", f"--to={mistake}").stderr
+
+
+def test_a_repeated_undo_warns_of_permissions_that_were_deleted_again(model, saved):
+    role = "/k8s/roles/shop/admin"
+    create_shop(model)
+    model.put(role, object_of("Other"))
+    delete_shop(model, [*SHOP[1:], role])
+    saved.save()
+    assert "become valid again" not in saved.run("undo", *saved.printed_words(), "--yes").stderr
+    model.member.etcdctl("del", role)
+    assert re.search(f"become valid again.*\n  {role}", saved.run("undo", *saved.printed_words()).stderr)
+
+
+def test_the_keys_of_other_applications_are_not_taken_for_objects(model, saved):
+    job = "/registry/jobs/shop/once"
+    model.put_all({key: "text" for key in ("/namespaces/a", "/app/namespaces/a", "/app/jobs/a/b", "/app/secrets/a/b")})
+    model.put_all({"/registry/namespaces/shop": object_of("Namespace"), job: object_of("Job")})
+    saved.save()
+    model.delete("/")
+    model.put("/app/secrets/a/b", "new")
+    done = saved.run("undo", "/", "--yes")
+    assert done.returncode == 0 and left_out_by(done).keys() == {job, "/app/secrets/a/b"}
+
+
 def test_a_plan_counts_by_namespace(model, saved):
     create_shop(model)
     saved.save()

@@ -38,6 +38,11 @@ struct Burst {
   std::optional<kubernetes::Parent> parent = {};
   bool is_start_guessed = false;  // the parent is encrypted
   bool is_finished = true;        // false if the parent still exists
+
+  // Without times or a parent, nothing shows whether the deletions were seconds or hours apart.
+  [[nodiscard]] bool may_be_several() const {
+    return from == kUnknownTime && !parent && first_revision < last_revision;
+  }
 };
 
 // Returns whether a deletion at this revision may continue one that a compaction has removed.

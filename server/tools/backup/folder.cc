@@ -72,8 +72,9 @@ Error not_restorable(const std::vector<History>& histories, const Moment& from, 
     nearest.push_back(fmt::format("{} (revision {})", describe(before->to), before->last_revision));
   }
   if (after != nullptr) {
+    // The history in a first snapshot begins before the time of this snapshot.
     nearest.push_back(
-        fmt::format("{} (revision {})", describe(after->from), after->first_revision));
+        fmt::format("{} (or revision {})", describe(after->from), after->first_revision));
   }
   if (nearest.empty()) {
     return invalid("the backup has no snapshot yet; wait for the recorder, or complete the copy");

@@ -16,13 +16,19 @@ using kubernetes::Parent;
 using kubernetes::Resource;
 
 // Returns the prefixes under which API servers keep their namespaces and definitions. Other objects
-// can have keys of the same form, but these lie inside of a real root.
+// can have keys of the same form, but these lie inside of a real root. Another application's key,
+// such as /namespaces/a, must not hide the default root.
 std::set<std::string> find_roots(const Replay& state) {
   std::set<std::string> candidates;
   for (const auto& [key, put] : state.keys()) {
     if (const auto parent = kubernetes::parent_with_key(key)) {
       candidates.insert(parent->root);
     }
+  }
+  if (const std::string usual{kubernetes::kDefaultRoot}; candidates.contains(usual)) {
+    std::erase_if(candidates, [&](const std::string& each) {
+      return each != usual && usual.starts_with(each);
+    });
   }
   std::set<std::string> roots;
   for (const std::string& candidate : candidates) {
@@ -128,16 +134,21 @@ void UndoPlan::keep_only_deleted() {
   std::erase_if(keys_, [](const auto& each) { return !each.second.deletion; });
 }
 
+// Returns the largest burst after the moment, which is taken for the mistake.
+std::optional<Burst> UndoPlan::take_deletion() {
+  std::vector<Burst> bursts = std::move(later_bursts_).finish();
+  const auto largest = std::ranges::max_element(bursts, {}, &Burst::deletions);
+  return largest == bursts.end() ? std::nullopt : std::optional{std::move(*largest)};
+}
+
 // Returns whether the history proves that nothing happened to the keys between the moment and their
-// deletion, which is the largest burst.
-bool UndoPlan::is_just_before_deletion() {
-  const std::vector<Burst> bursts = std::move(later_bursts_).finish();
-  const auto deletion = std::ranges::max_element(bursts, {}, &Burst::deletions);
-  return deletion != bursts.end() && std::ranges::all_of(keys_, [&](const auto& each) {
-           const Key& planned = each.second;
-           return planned.next_revision >= deletion->first_revision &&
-                  (planned.deletion || !deletion->is_finished);
-         });
+// deletion.
+bool UndoPlan::is_just_before(const Burst& deletion) const {
+  return !deletion.may_be_several() && std::ranges::all_of(keys_, [&](const auto& each) {
+    const Key& planned = each.second;
+    return planned.next_revision >= deletion.first_revision &&
+           (planned.deletion || !deletion.is_finished);
+  });
 }
 
 // ---- The comparison with the cluster
@@ -145,6 +156,8 @@ bool UndoPlan::is_just_before_deletion() {
 void UndoPlan::complete(env::Files& files, const Interval& interval, Connection& connection,
                         bool with_leases) {
   Keys created_again = take_existing(connection);
+  // After an earlier undo, someone may have deleted the missing keys on purpose.
+  const bool may_be_repeated = !left_out_.empty();
   if (!with_leases) {
     leased_ = std::erase_if(keys_, [](const auto& each) { return each.second.put.lease != 0; });
   }
@@ -153,9 +166,19 @@ void UndoPlan::complete(env::Files& files, const Interval& interval, Connection&
   find_replaced(connection, created_again);
   leave_out_unknown_versions(connection);
   leave_out_controlled_pods();
-  if (!is_just_before_deletion()) {
+  const std::optional<Burst> deletion = take_deletion();
+  const bool is_older = !deletion || !is_just_before(*deletion);
+  if (is_older) {
     leave_out_jobs();
+  }
+  if (is_older || may_be_repeated) {
     warn_of_access();
+  }
+  if (deletion && deletion->may_be_several()) {
+    warnings_.push_back(fmt::format(
+        "the revisions {} to {} have no times, so they may include earlier deletions that were "
+        "intended; if the plan shows any, raise --as-of to the revision before the mistake",
+        deletion->first_revision, deletion->last_revision));
   }
   warn_of_deletions(interval.first_revision);
   warn_of_encryption();
@@ -262,7 +285,7 @@ void UndoPlan::load_values(env::Files& files, const Interval& interval, Keys& cr
 void UndoPlan::find_replaced(Connection& connection, const Keys& created_again) {
   for (const auto& [key, planned] : created_again) {
     const auto live = read_keys(connection, {key}).front();
-    if (!live) {
+    if (!live || !planned.is_object()) {
       continue;
     }
     const auto identity =
@@ -364,11 +387,12 @@ void UndoPlan::leave_out_controlled_pods() {
 
 void UndoPlan::leave_out_jobs() {
   const std::size_t before = keys_.size();
-  leave_out([this](const std::string& key, const Key& /*planned*/) {
+  leave_out([this](const std::string& key, const Key& planned) {
     const auto names_it = [&](const std::string& prefix) {
       return key.starts_with(prefix) && resource_of(prefix) == Resource::kJob;
     };
-    return resource_of(key) == Resource::kJob && std::ranges::none_of(prefixes_, names_it)
+    return planned.is_object() && resource_of(key) == Resource::kJob &&
+                   std::ranges::none_of(prefixes_, names_it)
                ? "it may have run since, and would run again"
                : "";
   });
@@ -385,7 +409,7 @@ void UndoPlan::leave_out_jobs() {
 void UndoPlan::warn_of_access() {
   std::vector<std::string> keys;
   for (const auto& [key, planned] : keys_) {
-    if (grants_access(resource_of(key))) {
+    if (planned.is_object() && grants_access(resource_of(key))) {
       keys.push_back(key);
     }
   }

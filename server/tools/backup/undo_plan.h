@@ -35,6 +35,9 @@ class UndoPlan {
     std::int64_t next_revision = INT64_MAX;  // of its first change or deletion
     bool has_changed = false;
     std::optional<std::pair<std::int64_t, Time>> deletion = {};
+
+    // Returns whether Kubernetes has written the value.
+    [[nodiscard]] bool is_object() const { return ownership || encryption_key; }
   };
   using Keys = std::map<std::string, Key, std::less<>>;
 
@@ -75,7 +78,8 @@ class UndoPlan {
   void load_values(env::Files& files, const Interval& interval, Keys& created_again);
   void find_replaced(Connection& connection, const Keys& created_again);
   void check_parents(Connection& connection);
-  [[nodiscard]] bool is_just_before_deletion();
+  std::optional<Burst> take_deletion();
+  [[nodiscard]] bool is_just_before(const Burst& deletion) const;
   // Leaves out each key for which `reason_for` returns a text, and the objects that only it owns.
   void leave_out(absl::FunctionRef<std::string(const std::string&, const Key&)> reason_for);
   void leave_out_unknown_versions(Connection& connection);
