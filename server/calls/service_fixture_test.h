@@ -321,6 +321,7 @@ class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
 
   [[nodiscard]] const std::vector<Bytes>& sent() const { return sent_; }
   void limit_messages(std::size_t bytes) { channel_->max_message_bytes = bytes; }
+  void set_client(rpc::ClientId client) { channel_->client = client; }
   void wants_leader(bool wanted) { metadata_.needs_leader = wanted; }
   void set_client_version(std::string version) { metadata_.client_version = std::move(version); }
   // From now on, sent messages count as unsent and keep their permits until read_all().

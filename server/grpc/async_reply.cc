@@ -39,7 +39,7 @@ bool ReplyChannel::set_unsent(std::size_t bytes) {
 
 void ReplyChannel::begin_sending(const Permit& permit) {
   sending_ = permit;
-  client_ = receiver->client();
+  client_name_ = receiver->client_name();
   sent_since_check_ = 0;
   receiver->set_stall_timer();
 }
@@ -55,10 +55,9 @@ void ReplyChannel::wait_for_room(ResumeCallback resume, bool holds_view) {
 
 void ReplyChannel::wait_for_permit(ResponseMemory& memory, std::size_t bytes,
                                    ResponseMemory::OnGranted granted) {
-  const std::string client = receiver->client();
   const auto number = memory.acquire(client, bytes, std::move(granted));
-  leave_queue_ = [queue = memory.shared_from_this(), client, number] {
-    queue->withdraw(client, number);
+  leave_queue_ = [queue = memory.shared_from_this(), id = client.load(), number] {
+    queue->withdraw(id, number);
   };
 }
 
@@ -104,7 +103,7 @@ ReplyChannel::Progress ReplyChannel::check_progress() {
   std::size_t too_little = 0;
   if (permit && permit->queue().waiting() > 0) {
     too_little = permit->bytes() / 10;
-    permit->queue().report_slow_client(client_, permit->bytes());
+    permit->queue().report_slow_client(client, client_name_, permit->bytes());
   }
   return std::exchange(sent_since_check_, 0) > too_little ? Progress::kReading : Progress::kStalled;
 }
@@ -157,7 +156,7 @@ bool Reply::try_reserve(std::size_t bytes, Permit& permit) const {
   if (permit) {
     permit->resize(bytes);
   } else if (memory().needs_permit(bytes)) {
-    permit = mailbox_->memory().try_acquire(bytes);
+    permit = mailbox_->memory().try_acquire(client(), bytes);
     return permit != nullptr;
   }
   return true;

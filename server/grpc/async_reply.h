@@ -96,8 +96,8 @@ class ReplyReceiver {
   // Schedules a call of ReplyChannel::check_progress() after the stall timeout, instead of an
   // earlier one.
   virtual void set_stall_timer() {}
-  // Returns the name under which the call's client takes turns with others, such as its address.
-  [[nodiscard]] virtual std::string client() const { return {}; }
+  // Returns the name of the call's client for the log, such as its address.
+  [[nodiscard]] virtual std::string client_name() const { return {}; }
 };
 
 // The state that a call shares with its replies. It lives until the last reply is destroyed.
@@ -107,6 +107,7 @@ class ReplyChannel : public std::enable_shared_from_this<ReplyChannel> {
 
   ReplyReceiver* receiver = nullptr;  // used only by the owning actor; null when the call is over
   std::atomic<bool> over{false};
+  std::atomic<ClientId> client{0};  // is set before the handler gets a message
   // ---- These fields are set before the first reply exists
   std::shared_ptr<SendBacklog> backlog;  // null if the connection serves one call at a time
   std::size_t room = SIZE_MAX;           // ResponseLimits::call_bytes
@@ -160,7 +161,8 @@ class ReplyChannel : public std::enable_shared_from_this<ReplyChannel> {
   bool holds_view_ = false;
   std::function<void()> leave_queue_;  // withdraws the request for a permit
   std::weak_ptr<GrantedMemory> sending_;
-  std::string client_;  // is set with `sending_`, because the receiver may end before the message
+  std::string
+      client_name_;  // is set with `sending_`, because the receiver may end before the message
   std::size_t sent_since_check_ = 0;
 };
 
@@ -201,6 +203,8 @@ class PendingRequest {
 
   virtual void release() { *total_ -= std::exchange(bytes_, 0); }
 
+  ClientId client = 0;
+
  private:
   const std::shared_ptr<std::atomic<std::size_t>> total_;
   std::size_t bytes_;
@@ -238,6 +242,7 @@ class Reply {
 
   // Returns whether the call is over, so that an answer is useless. It can become true at any time.
   [[nodiscard]] bool over() const { return channel_->over.load(std::memory_order_relaxed); }
+  [[nodiscard]] ClientId client() const { return channel_->client.load(std::memory_order_relaxed); }
   // Returns the size of the largest response that the sender may build.
   [[nodiscard]] std::size_t max_message_bytes() const {
     return std::min(channel_->max_message_bytes, memory().max_response_bytes());

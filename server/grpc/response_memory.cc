@@ -31,6 +31,12 @@ std::uint64_t ResponseMemory::unused_bytes() const {
   return limits_.memory_with_index - std::min(used, limits_.memory_with_index);
 }
 
+std::size_t ResponseMemory::granted_to(ClientId client) const {
+  const MutexLock lock{mutex_};
+  const auto holding = holdings_.find(client);
+  return holding == holdings_.end() ? 0 : holding->second.bytes;
+}
+
 // A response counts as at most three quarters of the memory. So one response of any size fits, and
 // smaller ones need not wait for its client.
 std::size_t ResponseMemory::cost_of(std::size_t bytes) const {
@@ -41,27 +47,39 @@ bool ResponseMemory::fits(std::size_t bytes) const {
   return granted_ + cost_of(bytes) <= limits_.large_memory;
 }
 
-void ResponseMemory::set_size(GrantedMemory& permit, std::size_t bytes) {
-  const std::size_t before = permit.bytes_.exchange(bytes);
-  granted_bytes_ += bytes - before;
-  granted_ += cost_of(bytes) - cost_of(before);
-  overtaken_ += permit.has_overtaken_ ? cost_of(bytes) - cost_of(before) : 0;
+bool ResponseMemory::has_too_much(ClientId client) const {
+  const auto holding = holdings_.find(client);
+  return holding != holdings_.end() && holding->second.cost > cost_of(SIZE_MAX);
 }
 
-Permit ResponseMemory::new_permit(std::size_t bytes, bool has_overtaken) {
-  Permit permit{new GrantedMemory{shared_from_this(), has_overtaken}};
+void ResponseMemory::set_size(GrantedMemory& permit, std::size_t bytes) {
+  const std::size_t before = permit.bytes_.exchange(bytes);
+  const std::size_t added_cost = cost_of(bytes) - cost_of(before);  // wraps around if it shrinks
+  granted_bytes_ += bytes - before;
+  granted_ += added_cost;
+  overtaken_ += permit.has_overtaken_ ? added_cost : 0;
+  Holding& holding = holdings_[permit.client_];
+  holding = {holding.bytes + bytes - before, holding.cost + added_cost};
+  if (holding.bytes == 0) {
+    holdings_.erase(permit.client_);
+  }
+}
+
+Permit ResponseMemory::new_permit(ClientId client, std::size_t bytes, bool has_overtaken) {
+  Permit permit{new GrantedMemory{shared_from_this(), client, has_overtaken}};
   set_size(*permit, bytes);
   return permit;
 }
 
 // ---- The queue
 
-Permit ResponseMemory::try_acquire(std::size_t bytes) {
+Permit ResponseMemory::try_acquire(ClientId client, std::size_t bytes) {
   const MutexLock lock{mutex_};
-  return clients_.empty() && fits(bytes) ? new_permit(bytes, /*has_overtaken=*/false) : nullptr;
+  const bool may_have_it = clients_.empty() && fits(bytes) && !has_too_much(client);
+  return may_have_it ? new_permit(client, bytes, /*has_overtaken=*/false) : nullptr;
 }
 
-ResponseMemory::WaiterNumber ResponseMemory::acquire(const std::string& client, std::size_t bytes,
+ResponseMemory::WaiterNumber ResponseMemory::acquire(ClientId client, std::size_t bytes,
                                                      OnGranted on_granted) {
   MutexLock lock{mutex_};
   const WaiterNumber number = ++last_number_;
@@ -74,7 +92,7 @@ ResponseMemory::WaiterNumber ResponseMemory::acquire(const std::string& client, 
   return number;
 }
 
-void ResponseMemory::withdraw(const std::string& client, WaiterNumber number) {
+void ResponseMemory::withdraw(ClientId client, WaiterNumber number) {
   Waiter withdrawn;  // is destroyed without the lock
   {
     const MutexLock lock{mutex_};
@@ -87,9 +105,10 @@ void ResponseMemory::withdraw(const std::string& client, WaiterNumber number) {
   grant_waiting();
 }
 
-void ResponseMemory::report_slow_client(const std::string& client, std::size_t bytes) {
+void ResponseMemory::report_slow_client(ClientId client, const std::string& name,
+                                        std::size_t bytes) {
   if (on_slow_client_) {
-    on_slow_client_(client, bytes, waiting());
+    on_slow_client_(name, bytes, waiting());
   }
   {
     const MutexLock lock{mutex_};
@@ -112,9 +131,16 @@ ResponseMemory::Waiter ResponseMemory::remove(Clients::iterator client, WaiterNu
 }
 
 std::optional<ResponseMemory::Grant> ResponseMemory::grant_next() {
-  const auto next = std::ranges::min_element(clients_, {}, [](const auto& client) {
-    return std::pair{client.second.turn, client.second.waiters.begin()->first};
-  });
+  const auto order_of = [](const ClientQueue& queue) {
+    return std::pair{queue.turn, queue.waiters.begin()->first};
+  };
+  auto next = clients_.end();
+  for (auto client = clients_.begin(); client != clients_.end(); ++client) {
+    if (!has_too_much(client->first) &&
+        (next == clients_.end() || order_of(client->second) < order_of(next->second))) {
+      next = client;
+    }
+  }
   if (next == clients_.end()) {
     return std::nullopt;
   }
@@ -125,7 +151,8 @@ std::optional<ResponseMemory::Grant> ResponseMemory::grant_next() {
     return overtake(bytes);
   }
   last_turn_ = queue.turn++;
-  return Grant{remove(next, number).on_granted, new_permit(bytes, /*has_overtaken=*/false)};
+  Permit permit = new_permit(next->first, bytes, /*has_overtaken=*/false);
+  return Grant{remove(next, number).on_granted, std::move(permit)};
 }
 
 // Overtaking costs no turn. Otherwise, a client's small responses would starve its large one.
@@ -133,7 +160,7 @@ std::optional<ResponseMemory::Grant> ResponseMemory::overtake(std::size_t blocke
   auto chosen = clients_.end();
   for (auto client = clients_.begin(); client != clients_.end(); ++client) {
     const std::size_t smallest = client->second.by_size.begin()->first;
-    if (fits(smallest) &&
+    if (fits(smallest) && !has_too_much(client->first) &&
         overtaken_ + cost_of(smallest) + cost_of(blocked_bytes) <= limits_.large_memory &&
         (chosen == clients_.end() || client->second.last_overtake < chosen->second.last_overtake)) {
       chosen = client;
@@ -144,7 +171,8 @@ std::optional<ResponseMemory::Grant> ResponseMemory::overtake(std::size_t blocke
   }
   chosen->second.last_overtake = ++overtakes_;
   const auto [bytes, number] = *chosen->second.by_size.begin();
-  return Grant{remove(chosen, number).on_granted, new_permit(bytes, /*has_overtaken=*/true)};
+  Permit permit = new_permit(chosen->first, bytes, /*has_overtaken=*/true);
+  return Grant{remove(chosen, number).on_granted, std::move(permit)};
 }
 
 // Calls and destroys the waiters without the lock, because they may release permits.

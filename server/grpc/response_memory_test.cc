@@ -13,6 +13,8 @@ namespace {
 using testing::ElementsAre;
 using testing::IsEmpty;
 
+ClientId client_of(const std::string& name) { return static_cast<ClientId>(name.front()); }
+
 class ResponseMemoryTest : public ::testing::Test {
  protected:
   void TearDown() override {
@@ -21,7 +23,7 @@ class ResponseMemoryTest : public ::testing::Test {
   }
   // Queues a response of the client that the first letter of its name stands for.
   ResponseMemory::WaiterNumber wait(const std::string& name, std::size_t bytes = 1000) {
-    return memory->acquire(name.substr(0, 1), bytes, [this, name](Permit permit) {
+    return memory->acquire(client_of(name), bytes, [this, name](Permit permit) {
       granted.push_back(name);
       permits[name] = std::move(permit);
     });
@@ -41,13 +43,13 @@ class ResponseMemoryTest : public ::testing::Test {
       });
   std::vector<std::string> granted;
   std::map<std::string, Permit> permits;
-  Permit huge = memory->try_acquire(4000);
+  Permit huge = memory->try_acquire(0, 4000);
 };
 
 TEST_F(ResponseMemoryTest, AQuarterRemainsForSmallerResponses) {
   ASSERT_TRUE(huge);
-  EXPECT_FALSE(memory->try_acquire(251));
-  EXPECT_TRUE(memory->try_acquire(250));
+  EXPECT_FALSE(memory->try_acquire(0, 251));
+  EXPECT_TRUE(memory->try_acquire(0, 250));
 }
 
 TEST_F(ResponseMemoryTest, AResponseThatFitsOvertakesOnesThatDoNot) {
@@ -68,6 +70,18 @@ TEST_F(ResponseMemoryTest, SmallResponsesDoNotStarveALargeOne) {
   receive("a1");
   huge.reset();
   EXPECT_THAT(granted, ElementsAre("a1", "b1", testing::_, "a0"));
+}
+
+TEST_F(ResponseMemoryTest, OneClientCannotTakeAllOfTheMemory) {
+  huge.reset();
+  for (int i = 0; i < 10; ++i) {
+    wait("a" + std::to_string(i), 100);
+  }
+  EXPECT_EQ(memory->granted_to(client_of("a")), 800U);
+  wait("b1", 200);
+  EXPECT_EQ(granted.back(), "b1");
+  receive("a0");
+  EXPECT_EQ(granted.back(), "a8");
 }
 
 TEST_F(ResponseMemoryTest, TheClientsTakeTurns) {
@@ -93,7 +107,7 @@ TEST_F(ResponseMemoryTest, ASlowClientIsReportedAndLetsTheOthersGoFirst) {
   for (const char* name : {"a1", "a2", "b1", "b2", "b3"}) {
     wait(name);
   }
-  memory->report_slow_client("a", 4000);
+  memory->report_slow_client(client_of("a"), "a", 4000);
   huge.reset();
   receive_all();
   EXPECT_THAT(granted, ElementsAre("b1", "b2", "b3", "a1", "a2"));
@@ -107,7 +121,7 @@ TEST_F(ResponseMemoryTest, AResponseThatTurnsOutSmallerReturnsTheRest) {
 }
 
 TEST_F(ResponseMemoryTest, AWaiterThatHasLeftNeitherCountsNorGetsAPermit) {
-  memory->withdraw("a", wait("a1"));
+  memory->withdraw(client_of("a"), wait("a1"));
   EXPECT_EQ(memory->waiting(), 0U);
   huge.reset();
   EXPECT_THAT(granted, IsEmpty());

@@ -112,7 +112,7 @@ TEST_F(ConnectionTest, ClosesIfItsLargeJsonResponseStalls) {
   pb::RangeResponse response;
   response.add_kvs()->set_value(std::string(750'000, 'v'));
   const std::weak_ptr permit = [&] {
-    rpc::Permit granted = world.memory().try_acquire(750'000);
+    rpc::Permit granted = world.memory().try_acquire(0, 750'000);
     world.seen.held.at(0).send(rpc::encode(response), granted);
     return granted;
   }();

@@ -19,6 +19,13 @@ constexpr Duration kPause = std::chrono::milliseconds{10};
 constexpr std::size_t kRequestOverhead = 1024;
 constexpr Duration kCleanupInterval = std::chrono::seconds{10};
 
+rpc::RequestTicket ticket_of(const ClientShare& client, rpc::RequestTicket ticket) {
+  if (ticket) {
+    ticket->client = client.id;
+  }
+  return ticket;
+}
+
 }  // namespace
 
 // ---- Connections
@@ -48,7 +55,8 @@ void FairShares::add(MeteredConnection& connection, const std::string& peer) {
 }
 
 ClientShare& FairShares::client_of(const std::string& address, const std::string& user) {
-  return clients_.try_emplace({address, user}, ClientShare{address, TokenBucket{kHandshakeBurst}})
+  return clients_
+      .try_emplace({address, user}, ClientShare{++last_id_, address, TokenBucket{kHandshakeBurst}})
       .first->second;
 }
 
@@ -115,14 +123,21 @@ void FairShares::set_memory(MeteredConnection& connection, std::size_t bytes) {
   const std::size_t limit = options_.max_connection_memory;
   while (memory_ > limit ||
          (memory_ > limit / 4 && memory_ - limit / 4 > responses_.unused_bytes())) {
-    choose_connection_to_close().close();
+    const ClientShare& heaviest = heaviest_client();
+    if (heaviest.connections.empty()) {
+      return;  // it has left, so its large responses are about to be freed
+    }
+    (*std::ranges::max_element(heaviest.connections, {}, &MeteredConnection::memory_))->close();
   }
 }
 
-MeteredConnection& FairShares::choose_connection_to_close() const {
-  const auto largest =
-      std::ranges::max_element(clients_, {}, [](const auto& entry) { return entry.second.memory; });
-  return **std::ranges::max_element(largest->second.connections, {}, &MeteredConnection::memory_);
+// Large responses count only while they are the reason for the lack of memory.
+const ClientShare& FairShares::heaviest_client() const {
+  const bool counts_responses = memory_ <= options_.max_connection_memory;
+  const auto weight_of = [&](const auto& entry) {
+    return entry.second.memory + (counts_responses ? responses_.granted_to(entry.second.id) : 0);
+  };
+  return std::ranges::max_element(clients_, {}, weight_of)->second;
 }
 
 bool FairShares::may_read_ahead(std::size_t buffered) const {
@@ -141,8 +156,9 @@ rpc::RequestTicket FairShares::admit_request(const MeteredConnection& connection
   if (!may_add_request(connection)) {
     return nullptr;
   }
-  return std::make_shared<rpc::PendingRequest>(connection.client_->pending.bytes,
-                                               bytes + kRequestOverhead);
+  return ticket_of(*connection.client_,
+                   std::make_shared<rpc::PendingRequest>(connection.client_->pending.bytes,
+                                                         bytes + kRequestOverhead));
 }
 
 rpc::RequestTicket FairShares::admit_write(const MeteredConnection& connection, std::size_t bytes,
@@ -150,7 +166,9 @@ rpc::RequestTicket FairShares::admit_write(const MeteredConnection& connection, 
   if (!may_add_request(connection)) {
     return nullptr;
   }
-  return writes_.admit(connection.client_->pending, bytes + kRequestOverhead, arrival, last_run_);
+  ClientShare& client = *connection.client_;
+  return ticket_of(client,
+                   writes_.admit(client.pending, bytes + kRequestOverhead, arrival, last_run_));
 }
 
 // ---- Handshakes

@@ -38,6 +38,7 @@ class MeteredConnection;
 struct ClientShare {
   using Connections = std::list<MeteredConnection*>;
 
+  rpc::ClientId id = 0;
   std::string address;
   TokenBucket handshake_limit;
   Connections connections = {};
@@ -106,7 +107,7 @@ class FairShares {
   [[nodiscard]] bool may_read_ahead(std::size_t buffered) const;
   // Records the memory of a connection. If all connections together exceed the limit, closes some
   // of them, which may include this one. The limit shrinks to a quarter while the index and the
-  // large responses need its memory.
+  // large responses need its memory. These responses count for their clients.
   void set_memory(MeteredConnection& connection, std::size_t bytes);
 
   // Gives turns to the waiting connections for a short time. Returns the time at which it must be
@@ -119,7 +120,7 @@ class FairShares {
   void link(MeteredConnection& connection, ClientShare& client);
   static void enqueue(MeteredConnection& connection, ClientShare::Connections& queue);
   static void dequeue(MeteredConnection& connection);
-  [[nodiscard]] MeteredConnection& choose_connection_to_close() const;
+  [[nodiscard]] const ClientShare& heaviest_client() const;
   bool admit_handshake(ClientShare& client, Instant now) const;
   Instant admit_waiting_handshakes(Instant now);
   void schedule(ClientShare& client);
@@ -134,6 +135,7 @@ class FairShares {
   std::multimap<Duration, ClientShare*> ready_;          // by used time
   std::deque<std::pair<Instant, ClientShare*>> paused_;  // with the end of the pause
   Duration min_used_time_{0};                            // of the client that had the last turn
+  rpc::ClientId last_id_ = 0;
   std::size_t connections_ = 0;
   std::size_t memory_ = 0;
   WriteQueue writes_{options_};

@@ -57,7 +57,9 @@ class FairSharesTest : public ::testing::Test {
   }
 
   HttpOptions options;
-  rpc::ResponseMemory responses{{.memory_with_index = std::uint64_t{1} << 30U}};
+  const std::shared_ptr<rpc::ResponseMemory> memory = std::make_shared<rpc::ResponseMemory>(
+      rpc::ResponseLimits{.memory_with_index = std::uint64_t{1} << 30U});
+  rpc::ResponseMemory& responses = *memory;
   FairShares shares{options, 200, responses};
   Instant now{seconds{100}};
   std::deque<BusyConnection> connections;
@@ -174,6 +176,17 @@ TEST_F(FairSharesTest, ConnectionsKeepAQuarterOfTheirMemoryIfTheIndexAndResponse
   shares.set_memory(small, 6);
   EXPECT_TRUE(large.is_closed);
   EXPECT_FALSE(small.is_closed);
+}
+
+TEST_F(FairSharesTest, TheClientWhoseLargeResponseTakesTheMemoryLosesItsConnection) {
+  options.max_connection_memory = 100;
+  BusyConnection& frozen = connect("a");
+  BusyConnection& honest = connect("b");
+  const rpc::Permit permit = responses.try_acquire(shares.admit_request(frozen, 1)->client,
+                                                   responses.limits().memory_with_index);
+  shares.set_memory(honest, 50);
+  EXPECT_TRUE(frozen.is_closed);
+  EXPECT_FALSE(honest.is_closed);
 }
 
 }  // namespace

@@ -187,7 +187,7 @@ class LargeResponseTest : public ::testing::Test {
     client.reads = false;
     client.exchange();
     const rpc::Reply reply = world.seen.held.at(0);
-    reply.send(Bytes::copy_of(std::string(kLarge, 'v')), world.memory().try_acquire(kLarge));
+    reply.send(Bytes::copy_of(std::string(kLarge, 'v')), world.memory().try_acquire(0, kLarge));
     reply.finish({});
     client.exchange();
   }
@@ -201,8 +201,7 @@ class LargeResponseTest : public ::testing::Test {
     client.exchange();
   }
   void let_another_response_wait() {
-    world.memory().acquire("other", kLarge,
-                           [this](const rpc::Permit&) { is_other_granted = true; });
+    world.memory().acquire(1, kLarge, [this](const rpc::Permit&) { is_other_granted = true; });
   }
 
   bool is_other_granted = false;
@@ -243,7 +242,7 @@ TEST_F(LargeResponseTest, EndsIfItsClientReadsNothing) {
   read_for_a_while(0);
   read_for_a_while(0);
   EXPECT_EQ(client.heard(large).error, NGHTTP2_INTERNAL_ERROR);
-  EXPECT_TRUE(world.memory().try_acquire(kLarge));
+  EXPECT_TRUE(world.memory().try_acquire(0, kLarge));
 }
 
 TEST_F(LargeResponseTest, ACancelledCallLeavesTheQueue) {

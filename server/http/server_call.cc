@@ -46,7 +46,9 @@ void ServerCall::begin() {
 
 rpc::RequestTicket ServerCall::admit(std::size_t bytes, rpc::OverloadClass overload) {
   rpc::RequestTicket ticket = exchange_.admit_request(bytes, overload);
-  if (!ticket) {
+  if (ticket) {
+    channel_->client.store(ticket->client, std::memory_order_relaxed);
+  } else {
     fail({rpc::Code::kResourceExhausted, "etcdserver: too many requests"});
   }
   return ticket;
@@ -178,7 +180,7 @@ void ServerCall::set_stall_timer() {
 }
 
 // The address and the user are those by which FairShares tells clients apart.
-std::string ServerCall::client() const {
+std::string ServerCall::client_name() const {
   const std::string address = env::without_port(exchange_.peer());
   const std::string user = exchange_.user();
   return user.empty() ? address : fmt::format("{} at {}", user, address);

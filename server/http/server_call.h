@@ -81,7 +81,7 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
  private:
   void send_message(rpc::Message message);
   void set_stall_timer() final;
-  [[nodiscard]] std::string client() const final;
+  [[nodiscard]] std::string client_name() const final;
   void check_progress();
   void end(rpc::Code code);
 

@@ -276,7 +276,13 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
       log_.info("disk space is no longer low", {{"free-bytes", disk.free}});
     }
   };
-  parts.on_slow_client = [this](const std::string& client, std::size_t bytes, std::size_t waiting) {
+  parts.on_slow_client = [this, last = std::string{}, quiet_until = Instant{}](
+                             const std::string& client, std::size_t bytes,
+                             std::size_t waiting) mutable {
+    if (std::exchange(last, client) == client && env_.now() < quiet_until) {
+      return;  // each of its calls is reported
+    }
+    quiet_until = env_.now() + std::chrono::seconds{20};
     log_.warn("large responses wait for a slow client",
               {{"client", client}, {"response-bytes", bytes}, {"waiting-responses", waiting}});
   };

@@ -484,6 +484,21 @@ TEST_F(LargeResponses, OfABurstAllWait) {
   }
 }
 
+TEST_F(LargeResponses, OfDifferentClientsAreReadInTurns) {
+  pb::RangeRequest request;
+  request.set_key("large");
+  std::vector<std::unique_ptr<TestCall>> calls;
+  for (const rpc::ClientId client : {1U, 1U, 1U, 2U}) {
+    TestCall& call = *calls.emplace_back(std::make_unique<TestCall>("", memory));
+    call.set_client(client);
+    limited.find("/etcdserverpb.KV/Range")->begin(call)->on_message(rpc::encode(request).text());
+  }
+  run();
+  run();
+  EXPECT_TRUE(calls[0]->is_finished() && calls[3]->is_finished());
+  EXPECT_FALSE(calls[1]->is_finished());
+}
+
 TEST_F(LargeResponses, ToReadsDoNotPinTheIndexWhileTheyWait) {
   auto first = read("large");
   const auto second = read("large");

@@ -77,19 +77,38 @@ void LongReads::turn() {
   std::vector<LongRead> incoming;
   mailbox_.take(incoming);
   for (LongRead& read : incoming) {
-    auto& queue = read.outcome.undecided ? undecided_ : new_reads_;
-    queue.push_back(std::move(read));
+    if (read.outcome.undecided) {
+      undecided_.push_back(std::move(read));
+    } else {
+      enqueue(std::move(read));
+    }
   }
   if (!undecided_.empty()) {
     compare_some();
     actor_->wake();
   }
   if (!new_reads_.empty()) {
-    begin(std::move(new_reads_.front()));
-    new_reads_.pop_front();
+    begin_next();
     actor_->wake();
   }
   expire_responses();
+}
+
+void LongReads::enqueue(LongRead read) {
+  const auto own = std::ranges::find(new_reads_, read.reply.client(), [](const auto& queue) {
+    return queue.front().reply.client();
+  });
+  (own != new_reads_.end() ? *own : new_reads_.emplace_back()).push_back(std::move(read));
+}
+
+void LongReads::begin_next() {
+  std::deque<LongRead> queue = std::move(new_reads_.front());
+  new_reads_.pop_front();
+  begin(std::move(queue.front()));
+  queue.pop_front();
+  if (!queue.empty()) {
+    new_reads_.push_back(std::move(queue));
+  }
 }
 
 // Does one step of one transaction. So costly comparisons hardly delay cheaper ones, or ranges.
@@ -112,7 +131,7 @@ void LongReads::compare_some() {
   }
   read.outcome = reader.outcome(read.outcome.view);
   if (read.outcome.ok()) {
-    new_reads_.push_back(std::move(read));
+    enqueue(std::move(read));
   } else {
     read.reply.finish(status_of(read.outcome.refusal));
   }

@@ -54,6 +54,8 @@ class LongReads {
 
   // ---- Only for the actor
   void turn();
+  void enqueue(LongRead read);
+  void begin_next();
   void compare_some();
   void begin(LongRead read);
   std::function<void(rpc::Permit)> put_aside(LongRead read);
@@ -63,7 +65,7 @@ class LongReads {
   ServiceContext& context_;
   const LongReadLimits& limits_ = context_.settings.long_reads;
   env::Mailbox<LongRead> mailbox_;
-  std::deque<LongRead> new_reads_;
+  std::deque<std::deque<LongRead>> new_reads_;  // one queue for each client, which take turns
   std::deque<LongRead> undecided_;
   std::deque<std::pair<Instant, std::weak_ptr<const rpc::Reply>>> expiries_;  // the earliest first
   ActorPool short_readers_{env_, "short reads", limits_.short_readers};

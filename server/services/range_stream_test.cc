@@ -116,7 +116,7 @@ TEST_F(RangeStreamTest, APartWithAHugeValueWaitsForItsPermit) {
   put_keys(2, kPart);
   const auto memory = std::make_shared<rpc::ResponseMemory>(
       rpc::ResponseLimits{.small_bytes = 1000, .large_memory = kPart});
-  rpc::Permit other = memory->try_acquire(kPart);
+  rpc::Permit other = memory->try_acquire(0, kPart);
   TestCall stream{"", memory};
   const auto handler = begin(stream);
   EXPECT_EQ(stream.sent().size(), 0U);

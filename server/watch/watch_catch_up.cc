@@ -7,6 +7,14 @@
 #include "server/api/client_errors.h"
 
 namespace quorate::server {
+namespace {
+
+// The size of a large chunk is unknown until it is read, so its watch asks for the largest permit.
+std::size_t bytes_to_reserve(const rpc::Reply& reply) {
+  return std::min(reply.max_message_bytes(), reply.memory().limits().large_memory);
+}
+
+}  // namespace
 
 bool WatchCatchUp::advance_some() {
   const Instant until = env_.now() + limits_.catch_up_per_turn;
@@ -25,8 +33,7 @@ void WatchCatchUp::advance(Watch& watch) {
     wait_for_room(watch);
     return;
   }
-  // The size of a large chunk is still unknown, so the watch reserves as much as it may need.
-  if (watch.has_large_chunk && !reply.try_reserve(reply.max_message_bytes(), watch.permit)) {
+  if (watch.has_large_chunk && !reply.try_reserve(bytes_to_reserve(reply), watch.permit)) {
     wait_for_permit(watch);
     return;
   }
@@ -70,7 +77,7 @@ void WatchCatchUp::wait_for_permit(Watch& watch) {
     }
   };
   const rpc::Reply& reply = streams_.reply_of(stream);
-  reply.reserve(reply.max_message_bytes(), [this, resume](const rpc::Permit& permit) {
+  reply.reserve(bytes_to_reserve(reply), [this, resume](const rpc::Permit& permit) {
     post_([resume, permit] { resume(permit); });
   });
 }

@@ -381,7 +381,7 @@ TEST_F(SteppedReaderTest, AChunkKeepsItsMemoryWhileItIsReadEvenIfItsClientHasLef
     for (int i = 0; i < 9; ++i) {
       hub_env.turn();
     }
-    return memory->try_acquire(8000) != nullptr;
+    return memory->try_acquire(0, 8000) != nullptr;
   };
   pb::WatchRequest request;
   request.mutable_create_request()->set_key("a");
@@ -451,7 +451,7 @@ TEST_F(FullMemoryTest, AWaitingWatchWhoseClientBecomesSlowKeepsNoMemory) {
   waiter.crowd();
   client.read_all();
   run_hub();
-  EXPECT_TRUE(memory->try_acquire(8000));
+  EXPECT_TRUE(memory->try_acquire(0, 8000));
   waiter.leave_room();
   run_hub();
   EXPECT_EQ(last_of(waiter).events_size(), 10);

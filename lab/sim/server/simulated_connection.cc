@@ -42,7 +42,7 @@ SimulatedExchange::~SimulatedExchange() { cancel(); }
 // Reports the call to the statistics of the method, as the HTTP server does.
 void SimulatedExchange::begin(const rpc::Method& method) {
   method_ = method.path;
-  client_ = std::to_string(world_.random().below(3));
+  line_->client = world_.random().below(3);
   metadata_.needs_leader = method.server_streams && world_.random().one_in(3);
   rpc::MethodCounts::add(method.counts->started, 1);
   on_end([this, counts = method.counts, began = world_.now()](rpc::Code code) {

@@ -53,7 +53,6 @@ class SimulatedExchange final : public Exchange, public rpc::Call, private rpc::
   struct Later;
   void on_reply(rpc::ReplyPart part) override;
   void set_stall_timer() override;
-  [[nodiscard]] std::string client() const override { return client_; }
   void check_progress();
   void on_message(const rpc::ReplyPart& part);
   void count_unsent();
@@ -68,7 +67,6 @@ class SimulatedExchange final : public Exchange, public rpc::Call, private rpc::
   std::deque<rpc::ReplyPart> held_;
   std::vector<std::function<void(rpc::Code)>> on_end_;
   std::string_view method_;
-  std::string client_;
   std::shared_ptr<bool> stall_timer_;  // its end cancels the timer
   bool has_ended_ = false;
   bool stalls_ = false;
