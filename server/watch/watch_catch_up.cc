@@ -11,7 +11,8 @@ namespace {
 
 // The size of a large chunk is unknown until it is read, so its watch asks for the largest permit.
 std::size_t bytes_to_reserve(const rpc::Reply& reply) {
-  return std::min(reply.max_message_bytes(), reply.memory().limits().large_memory);
+  const rpc::ResponseLimits& limits = reply.memory().limits();
+  return std::min(reply.max_message_bytes(), std::max(limits.large_memory, limits.small_bytes + 1));
 }
 
 }  // namespace
