@@ -8,6 +8,14 @@ on:
 permissions:
   contents: read
 jobs:
+  variables:
+    runs-on: ubuntu-24.04
+    steps:
+      - name: Check the variables of the repository (docs/internals/releasing.md)
+        run: test "$REGISTRY_HOST" && test "$DEBEMAIL" && [[ $DEBEMAIL != *"'"* ]]
+        env:
+          REGISTRY_HOST: ${{ vars.REGISTRY_HOST }}
+          DEBEMAIL: ${{ vars.DEBEMAIL }}
   test:
     uses: ./.github/workflows/in-debian.yml
     with:
@@ -20,7 +28,7 @@ jobs:
   # The tests run programs from npm and conda-forge. So the published files come from a job that runs nothing but the
   # build, and that starts when the tests can no longer replace its artifact.
   build:
-    needs: [test, files]
+    needs: [variables, test, files]
     uses: ./.github/workflows/in-debian.yml
     with:
       command: DEBEMAIL='${{ vars.DEBEMAIL }}' REGISTRY_HOST='${{ vars.REGISTRY_HOST }}' make release

@@ -20,6 +20,7 @@ LICENSES = {
     "libzstd": "BSD-3-Clause",
     "llvm-toolchain-19": "Apache-2.0 WITH LLVM-exception",
     "lz4": "BSD-2-Clause",
+    "mkdocs-material": "MIT",
     "nghttp2": "MIT",
     "nlohmann-json3": "MIT",
     "openssl": "Apache-2.0",

@@ -97,8 +97,8 @@ def publish(dist, keys):
         (root / program).write_text(f'#!/bin/sh\necho "$@" >>{root}/pushed\n')
         (root / program).chmod(0o755)
 
-    def pushed():
-        done = run(root / "scripts/release", "publish", env=registry | {"PATH": f"{root}:{os.environ['PATH']}"})
+    def pushed(**changes):
+        done = run(root / "scripts/release", "publish", env=registry | changes | {"PATH": f"{root}:{os.environ['PATH']}"})
         assert (done.returncode == 0) == (root / "pushed").exists() == (root / "build/published-site/LICENSE").exists(), done.stderr
         return (root / "pushed").read_text() if done.returncode == 0 else None
 
@@ -109,6 +109,10 @@ def test_all_published_addresses_follow_from_the_repository(dist, publish):
     assert re.findall(r"://registry.invalid/owner/name/([a-z]+)", publish()) == ["quorate", "etcd", "charts"]
     values = run("tar", "-xOf", next(dist.glob("*.tgz")), "quorate/values.yaml").stdout
     assert "repository: registry.invalid/owner/name/quorate\n" in values
+
+
+def test_a_chart_that_names_another_image_is_not_published(publish):
+    assert publish(REGISTRY_HOST="other.invalid") is None
 
 
 @pytest.mark.parametrize("mistake", ["changed", "omitted", "other key", "unsigned"])
