@@ -64,8 +64,9 @@ int run_lab(int argc, char** argv) {
   const std::string program = std::filesystem::read_symlink("/proc/self/exe", ignored)
                                   .replace_filename("quorate-lab-server");
   ::execv(program.c_str(), argv);
-  fmt::print(stderr, "quorate-lab {}: this command needs {} ({}); `make build` compiles it\n", name,
-             program, std::generic_category().message(errno));
+  fmt::print(stderr, "quorate-lab {}: this command needs {} ({}); {}\n", name, program,
+             std::generic_category().message(errno),
+             name == "play" ? "`make play` works without it" : "`make build` compiles it");
   return 1;
 }
 

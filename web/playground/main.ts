@@ -175,8 +175,8 @@ fetch("playground.wasm")
   .then(async (response) => Core.load(await response.arrayBuffer()))
   .then(start, () => {
     const text = say(
-      "The page cannot load playground.wasm. Serve both files with a web server, for example with `quorate-lab play`.",
-      "页面无法加载 playground.wasm。请用 Web 服务器提供这两个文件，例如运行 `quorate-lab play`。",
+      "The page cannot load playground.wasm. Serve both files with a web server, for example with `make play`.",
+      "页面无法加载 playground.wasm。请用 Web 服务器提供这两个文件，例如运行 `make play`。",
     );
     document.body.append(header([]), html("main", {}, html("h1", { class: "violation failure" }, text)));
   });
