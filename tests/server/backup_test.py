@@ -1002,8 +1002,8 @@ def test_the_commands_name_the_flags_for_a_member_that_requires_certificates(clu
     (folder / "saved.db").touch()
     for words in ("backup", "undo", folder / "saved.db", "/"), ("ctl", "get", "key"):
         for flags in [f"--endpoints={address}"], [f"--endpoints=https://{address}", f"--cacert={ca.pem}"]:
-            error = until(lambda: (text := run(quorate, *words, *flags, "--command-timeout=1s").stderr)
-                          and "refused" not in text and text, "the member listens")
+            error = until(lambda: (text := run(quorate, *words, *flags, "--command-timeout=1s").stderr) and "refused" not in text
+                          and text != "Error: context deadline exceeded\n" and text, "the member answers")
             assert all(each in error for each in ("https://", "--cacert", "--cert", "--key")), error
 
 

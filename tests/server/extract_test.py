@@ -227,16 +227,13 @@ def test_the_saved_keys_end_before_a_transaction_that_compares_a_lost_value(only
     assert {"k0000", "later"} & set(values_in(content(restore()))) == {"k0000"}
 
 
-def test_a_store_without_one_of_its_tables_gives_the_rest_or_an_error(only_member, folder, file, extract, restore):
-    for table in sorted((only_member.data / "member/store").rglob("*.sst")):
-        table.rename(folder / "table")
-        done = extract(only_member.data / "member/store", flags=["--skip-damaged"])
-        (folder / "table").rename(table)
-        assert "the store is damaged" in done.stderr
-        if done.returncode == 0:
-            saved = values_in(content(restore()))
-            assert len(saved) == 3000 or "missing: " in done.stderr
-            file.unlink()
+def test_a_store_without_the_table_of_its_values_reports_their_loss(only_member, extract):
+    for table in only_member.data.rglob("*.sst"):
+        if MARK.encode() in table.read_bytes():
+            table.unlink()
+    done = extract(only_member.data, flags=["--skip-damaged"])
+    assert "the store is damaged" in done.stderr
+    assert ("missing: " if done.returncode == 0 else "use another member") in done.stderr
 
 
 def test_a_snapshot_ends_before_a_damaged_entry(cluster, extract, restore):

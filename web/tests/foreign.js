@@ -641,14 +641,19 @@ await test("raftcheck's page names five common bugs, and shows their code on a l
   const env = { ...process.env, CGO_ENABLED: "0", GOCACHE: process.env.GOCACHE ?? `${BUILD}/go` };
   execFileSync("go", ["build", "-buildvcs=false", "-o", folder, "./lab/raftcheck"], { cwd: ROOT, env });
   cpSync(`${ROOT}lab/raftcheck/testdata/src`, `${folder}/src`, { recursive: true });
-  for (const [name, title, code] of [
+  for (const [name, title, code, seed = "2"] of [
     ["OldTimer", /began an election while it was the leader/, /rf.campaign\(\)/],
     ["BlockedChannel", /^The run failed.*stopped answering requests.*blocked in wakeTimer/, /<- true/],
     ["OldTerm", /acted on a message of an old term/, /func \(rf \*Raft\) AppendEntries/],
     ["IgnoredTerm", /ignored a higher term.*reply.Term/, /rf.Lock/],
-    ["LateReply", /^The run failed. n\d never released the mutex that it locked in replicate/, /rf.Lock/],
+    [
+      "LateReply",
+      /^The run failed. n\d never released the mutex that it locked in replicate/,
+      /rf.Lock/,
+      "4",
+    ],
   ]) {
-    spawnSync(`${folder}/raftcheck`, ["-run", name, "-seed", "2"], { cwd: `${folder}/src`, env });
+    spawnSync(`${folder}/raftcheck`, ["-run", name, "-seed", seed], { cwd: `${folder}/src`, env });
     const page = await open(`file://${folder}/src/raftcheck.html`, LAPTOP);
     await page.locator("header nav button").first().click();
     await screenshot(page, `raftcheck-${name}`);

@@ -222,7 +222,7 @@ await test("events can be filtered by node, kind, key and group", async () => {
 await test("simulated servers, the labs and random runs can be saved", async () => {
   for (const command of [
     "sim --server --seed 5 --for 1s --quiet",
-    "lab ReElection2A",
+    "course ReElection2A",
     "check --random 7 --steps 500",
   ]) {
     assert.match(

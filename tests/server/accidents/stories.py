@@ -16,7 +16,7 @@ from pathlib import Path
 
 from harness import background, encoded, output_of, run, until
 from hosts import MARK
-from observer import ask
+from observer import ask, list_keys
 
 ACCIDENTS = {}
 # If all members of etcd start at once, this check waits 7 s for each peer, which would hide the effect of the accident.
@@ -328,23 +328,24 @@ def damaged_store_of_the_only_member(hosts):
     output_of(*member.restore_command(snapshot))
     snapshot.unlink()
     hosts.start(member)
-    until(lambda: ask(member, "maintenance/defragment"), "the member serves")
+    until(lambda: ask(member, "maintenance/defragment", timeout=60) is not None, "the member serves")
     hosts.observe()
     flip_a_bit(member.data, MARK)
     if hosts.needs_a_person():
-        lost = ["data/marked"]
         if not member.is_etcd:
             hosts.stop(member)
             hosts.note("`snapshot extract --skip-damaged`")
             report = run(member.program, "snapshot", "extract", member.data, snapshot, "--skip-damaged").stderr
-            lost = re.findall(r'missing: the key "(.*)"', report)
+            assert "missing: " in report, report
             hosts.delete_data(member)
             hosts.note("`snapshot restore`")
             output_of(*member.restore_command(snapshot))
             hosts.start(member)
         hosts.note("write the damaged keys again")
-        for key in lost:
-            hosts.observer.store(key.removeprefix("data/"), hosts.observer.data[key])
+        saved = until(lambda: list_keys(member, "data"), "the member has saved keys")
+        for key, value in list(hosts.observer.data.items()):
+            if saved.get(key) != value:
+                hosts.observer.store(key.removeprefix("data/"), value)
 
 
 @accident("A bit flips in the leader's memory", commands=13)
