@@ -340,10 +340,11 @@ Result<bool> compares_lost_value(Store& store, const StoreLosses& losses,
   caller.server = true;
   for (const std::string& key : losses.keys) {
     if (compares_value_of(*txn, key)) {
-      const auto outcome = store.read(caller, TxnRequest{{is_placeholder(key)}, {}, {}});
+      const auto outcome = store.range(caller, RangeRequest{.key = key, .range_end = {}});
       QUORATE_RETURN_IF_ERROR(outcome);
       QUORATE_ASSERT(outcome->refusal == StoreRefusal::kNone);
-      if (std::get<TxnResponse>(outcome->response).succeeded) {
+      const auto& pairs = std::get<RangeResponse>(outcome->response).kvs;
+      if (!pairs.empty() && pairs.front().value.text() == kPlaceholder) {
         return true;
       }
     }
