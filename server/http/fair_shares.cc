@@ -131,11 +131,13 @@ void FairShares::set_memory(MeteredConnection& connection, std::size_t bytes) {
   }
 }
 
-// Large responses count only while they are the reason for the lack of memory.
+// A client's large responses count only if they exceed the memory of all connections. An ordinary
+// list must not pay for the stalled watches of others while the index is full.
 const ClientShare& FairShares::heaviest_client() const {
-  const bool counts_responses = memory_ <= options_.max_connection_memory;
+  const std::size_t limit = options_.max_connection_memory;
   const auto weight_of = [&](const auto& entry) {
-    return entry.second.memory + (counts_responses ? responses_.granted_to(entry.second.id) : 0);
+    const std::size_t granted = memory_ <= limit ? responses_.granted_to(entry.second.id) : 0;
+    return entry.second.memory + (granted > limit ? granted : 0);
   };
   return std::ranges::max_element(clients_, {}, weight_of)->second;
 }

@@ -178,6 +178,17 @@ TEST_F(FairSharesTest, ConnectionsKeepAQuarterOfTheirMemoryIfTheIndexAndResponse
   EXPECT_FALSE(small.is_closed);
 }
 
+TEST_F(FairSharesTest, AnOrdinaryListDoesNotPayForStalledWatchesWhileTheIndexIsFull) {
+  options.max_connection_memory = 100;
+  BusyConnection& listing = connect("a");
+  BusyConnection& stalled = connect("b");
+  responses.set_index_bytes(responses.limits().memory_with_index);
+  const rpc::Permit permit = responses.try_acquire(shares.admit_request(listing, 1)->client, 75);
+  shares.set_memory(stalled, 30);
+  EXPECT_TRUE(stalled.is_closed);
+  EXPECT_FALSE(listing.is_closed);
+}
+
 TEST_F(FairSharesTest, TheClientWhoseLargeResponseTakesTheMemoryLosesItsConnection) {
   options.max_connection_memory = 100;
   BusyConnection& frozen = connect("a");
