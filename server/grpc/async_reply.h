@@ -265,8 +265,8 @@ class Reply {
   // Returns whether a message of this size may be sent now, because it is small or has a permit.
   // Sets `permit` if memory is free, and resizes a permit that the caller already has.
   [[nodiscard]] bool try_reserve(std::size_t bytes, Permit& permit) const;
-  // Waits for the permit of a large message. This can take minutes, so the caller should hold
-  // nothing meanwhile, and read the data afterwards.
+  // Waits for the permit of a large message. This can take minutes, so the caller should release
+  // its view of the store, and read the data when it has the permit.
   void reserve(std::size_t bytes, std::function<void(Permit)> resume) const;
   [[nodiscard]] const ResponseMemory& memory() const { return mailbox_->memory(); }
 

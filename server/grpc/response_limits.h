@@ -16,7 +16,7 @@ struct ResponseLimits {
   // The memory of all permits. A single one may exceed it.
   std::size_t large_memory = std::size_t{512} << 20U;
   // One response and the index of the store must fit into this size together. The client port
-  // may use what they leave (FairShares::set_memory()).
+  // may use the remainder (FairShares::set_memory()).
   std::uint64_t memory_with_index = UINT64_MAX;
   // Senders pause while a call or its connection has so many unsent bytes (Reply::has_room()).
   std::size_t call_bytes = std::size_t{1} << 20U;

@@ -4,7 +4,7 @@
 //     event loop: wait for the client -> applier: pin the index -> worker: read and send
 //
 // The stream holds nothing of the store while it waits, so its client may be as slow as it likes.
-// As in etcd, it fails if its revision is compacted meanwhile.
+// As in etcd, the call fails if a compaction removes its revision before the last part.
 #include "server/services/services.h"
 
 #include <algorithm>

@@ -181,7 +181,7 @@ class Salvage {
     for (const std::int64_t id : leases.all()) {
       metadata_.leases[id] = *leases.find(id);
     }
-    // With a part of the rules, nobody might be able to log in.
+    // Incomplete users and roles could lock everyone out, so any damage drops all of them.
     losses_.auth = *lost_auth;
     metadata_.auth = losses_.auth ? Auth{unused}.rules() : auth.rules();
     return {};

@@ -43,8 +43,8 @@ struct StoreLosses {
 // memory for each key. Requires: `into` is open and empty.
 Result<StoreLosses> salvage_store(const EngineReader& damaged, StorageEngine& into);
 
-// Returns whether the command is a transaction that compares a placeholder. Nobody knows which
-// branch it has taken, so neither it nor a later command may be applied to the salvaged store.
+// Returns whether the command is a transaction that compares a placeholder. Its branch is unknown,
+// so the caller must apply neither this command nor a later one.
 Result<bool> compares_lost_value(Store& store, const StoreLosses& losses, std::string_view command);
 
 // Deletes the placeholders from the salvaged store, and compacts it. Keys that a later command has

@@ -68,7 +68,7 @@ struct Ownership {
 // Returns nullopt if the value is encrypted, or no object.
 std::optional<Ownership> ownership_of(std::string_view value);
 
-// What a live value has in common with an old one of the same key.
+// Says whether the current and the old value of a key are the same object of Kubernetes.
 enum class Identity : std::uint8_t { kSameObject, kOtherObject, kUnknown };
 // Compares the UIDs or, for encrypted values, the bytes. `is_modified` says whether the live key
 // was written again after its creation, which changes the bytes of the same object.

@@ -26,7 +26,7 @@ struct Extracted {
   std::optional<kv::StoreLosses> losses = {};  // set if damaged parts were left out
 };
 
-// What happens if neither the store nor the Raft snapshot and the log have all data.
+// Says whether the extraction fails, or skips the lost keys, if a damaged store cannot be rebuilt.
 enum class OnDamage : std::uint8_t { kFail, kSkip };
 
 // `paths.data_dir` may also be a store that a member has set aside, which is read without a log.

@@ -1,9 +1,10 @@
 // LoggedAddresses: the addresses of the members according to this node's log. They tell a member
 // from a copy of its directory, which has the same id and incarnation (ADR 45).
 //
-// Both nodes of a connection check the same two addresses: the one that the caller reports, and the
-// one that it has dialed. A node refuses an address that its log contradicts, unless the other node
-// has a newer log that lists both. So a node that has missed an update of an address still gets it.
+// Both nodes of a connection check the same two addresses: the caller's own address, and the
+// address that the caller has dialed. A node refuses the connection if its log lists another one.
+// It makes an exception if the other node has a newer log that lists both, because it may have
+// missed the update of an address.
 #pragma once
 
 #include <string>
