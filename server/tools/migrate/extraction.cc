@@ -104,7 +104,7 @@ struct Source {
 
 Result<ReplayedStore> open_store(Source& source, const WorkFolder& work) {
   if (source.member) {
-    return source.member->replay(work.store(), ReplayFrom::kStore);
+    return source.member->copy_and_replay(work.store());
   }
   QUORATE_RETURN_IF_ERROR(copy_store(source.store, work.store()));
   return open_store_copy(work.store());
@@ -115,10 +115,9 @@ Result<Extracted> write_intact_keys(env::Files& files, Source& source, const Wor
   QUORATE_RETURN_IF_ERROR(env::remove_all(files, work.store()));
   auto losses = salvage_store_copy(source.store, work.store());
   QUORATE_RETURN_IF_ERROR(losses);
-  const auto replayed =
-      source.member && !losses->log
-          ? source.member->replay(work.store(), ReplayFrom::kSalvagedStore, &*losses)
-          : open_store_copy(work.store());
+  const auto replayed = source.member && !losses->log
+                            ? source.member->replay(work.store(), &*losses)
+                            : open_store_copy(work.store());
   QUORATE_RETURN_IF_ERROR(replayed);
   const bool has_corrupt_alarm = replayed->store->settings().is_active(kv::AlarmKind::kCorrupt);
   QUORATE_RETURN_IF_ERROR(kv::remove_placeholders(*replayed->store, *losses));
@@ -146,8 +145,7 @@ Result<Extracted> write_readable_data(env::Files& files, Source& source, OnDamag
   std::string problem = fmt::format("the store is damaged ({})", damage);
   if (source.member) {
     QUORATE_RETURN_IF_ERROR(env::remove_all(files, work.store()));
-    extracted = write_store(files, source.member->replay(work.store(), ReplayFrom::kRaftSnapshot),
-                            work, progress);
+    extracted = write_store(files, source.member->replay(work.store()), work, progress);
     problem += fmt::format(", and the Raft snapshot and the log cannot replace it ({})",
                            extracted ? "" : extracted.error().message);
   }

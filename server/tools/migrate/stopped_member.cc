@@ -176,7 +176,7 @@ MemberState StoppedMember::state() const {
 }
 
 Result<std::unique_ptr<kv::Store>> StoppedMember::complete_store(const std::string& scratch) {
-  auto replayed = replay(scratch, ReplayFrom::kStore);
+  auto replayed = copy_and_replay(scratch);
   QUORATE_RETURN_IF_ERROR(replayed);
   if (!replayed->has_whole_log) {
     return damaged_log(paths_);
@@ -184,11 +184,14 @@ Result<std::unique_ptr<kv::Store>> StoppedMember::complete_store(const std::stri
   return std::move(replayed->store);
 }
 
-Result<ReplayedStore> StoppedMember::replay(const std::string& scratch, ReplayFrom from,
-                                            kv::StoreLosses* losses) {
-  if (from == ReplayFrom::kStore && files_->exists(paths_.quorate_store())) {
+Result<ReplayedStore> StoppedMember::copy_and_replay(const std::string& scratch) {
+  if (files_->exists(paths_.quorate_store())) {
     QUORATE_RETURN_IF_ERROR(copy_store(paths_.quorate_store(), scratch));
   }
+  return replay(scratch);
+}
+
+Result<ReplayedStore> StoppedMember::replay(const std::string& scratch, kv::StoreLosses* losses) {
   auto store = std::make_unique<kv::Store>(server::engine_for_restore(scratch));
   const auto position = store->open();
   QUORATE_RETURN_IF_ERROR(position);

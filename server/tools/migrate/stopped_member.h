@@ -1,7 +1,6 @@
 // StoppedMember: reads the log and the store of a member of Quorate without changing their files.
 #pragma once
 
-#include <cstdint>
 #include <memory>
 #include <string>
 #include <vector>
@@ -16,14 +15,6 @@
 #include "wal/wal.h"
 
 namespace quorate::migrate {
-
-// The data to which the log is applied. A log that still has its first entry needs no Raft
-// snapshot.
-enum class ReplayFrom : std::uint8_t {
-  kStore,
-  kRaftSnapshot,
-  kSalvagedStore,  // salvage_store_copy() has already filled the folder
-};
 
 struct ReplayedStore {
   std::unique_ptr<kv::Store> store;
@@ -47,13 +38,14 @@ class StoppedMember {
 
   [[nodiscard]] ClusterId cluster() const { return log_->directory().identity().cluster; }
   [[nodiscard]] MemberState state() const;
-  // Copies the data into the new folder `scratch`, mostly with symbolic links, and applies the log
-  // to it, up to its first lost entry. The log does not record which entries are committed, so this
-  // includes uncommitted ones, as after an election. A salvaged store needs its `losses`, in which
-  // this function notes if it must stop early.
-  Result<ReplayedStore> replay(const std::string& scratch, ReplayFrom from,
-                               kv::StoreLosses* losses = nullptr);
-  // Returns the result of replay() for the store. Fails if an entry is lost.
+  // Applies the log to the store in the folder `scratch`, up to the first lost entry. If that store
+  // is older than the log, or if there is none, this function begins with the Raft snapshot. The
+  // log does not record which entries are committed, so this includes uncommitted ones, as after an
+  // election. A salvaged store needs its `losses`, in which this function notes an early stop.
+  Result<ReplayedStore> replay(const std::string& scratch, kv::StoreLosses* losses = nullptr);
+  // Copies the member's store into the new folder `scratch`, and calls replay().
+  Result<ReplayedStore> copy_and_replay(const std::string& scratch);
+  // Returns the store of copy_and_replay(). Fails if an entry is lost.
   Result<std::unique_ptr<kv::Store>> complete_store(const std::string& scratch);
   // Returns the members of the last configuration in the log. Requires: complete_store() has
   // returned `store`.
