@@ -121,6 +121,13 @@ void EventLog::slow_operation(const SlowOperation& slow) {
   }
 }
 
+void EventLog::slow_client(const std::string& client, std::size_t bytes, std::size_t waiting) {
+  if (slow_clients_.admits(env_.now())) {
+    log_.warn("large responses wait for a slow client",
+              {{"client", client}, {"response-bytes", bytes}, {"waiting-responses", waiting}});
+  }
+}
+
 void EventLog::anonymous_call_refused() {
   if (!has_logged_anonymous_call_.exchange(true)) {
     log_.warn(

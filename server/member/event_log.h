@@ -46,6 +46,7 @@ class EventLog {
   void observe_calls(const rpc::Router& router);
   void leader_change(NodeId leader, Term term);
   void slow_operation(const SlowOperation& slow);
+  void slow_client(const std::string& client, std::size_t bytes, std::size_t waiting);
   void anonymous_call_refused();
   void rejected_connection(const std::string& peer, const std::string& reason);
   void plain_text_connection(const std::string& peer);
@@ -55,6 +56,7 @@ class EventLog {
   env::Env& env_;
   Logger& log_;
   LogLimit slow_operations_;
+  LogLimit slow_clients_;
   LogLimit connections_;
   std::atomic<bool> has_logged_anonymous_call_{false};
 };

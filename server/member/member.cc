@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <functional>
+
 #include "server/member/call_trace.h"
 #include "server/member/force_flag.h"
 #include "server/member/publishing.h"
@@ -276,16 +278,7 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
       log_.info("disk space is no longer low", {{"free-bytes", disk.free}});
     }
   };
-  parts.on_slow_client = [this, last = std::string{}, quiet_until = Instant{}](
-                             const std::string& client, std::size_t bytes,
-                             std::size_t waiting) mutable {
-    if (std::exchange(last, client) == client && env_.now() < quiet_until) {
-      return;  // each of its calls is reported
-    }
-    quiet_until = env_.now() + std::chrono::seconds{20};
-    log_.warn("large responses wait for a slow client",
-              {{"client", client}, {"response-bytes", bytes}, {"waiting-responses", waiting}});
-  };
+  parts.on_slow_client = std::bind_front(&EventLog::slow_client, &events_);
   parts.on_low_memory = [this](bool is_low, std::uint64_t index_bytes) {
     if (is_low) {
       log_.warn(
