@@ -1,12 +1,15 @@
-"""Tests the signature of a release. A copy of scripts/release makes only the Helm chart, which needs no compiler."""
+"""Tests how a release is signed and published. A copy of scripts/release makes only the Helm chart, which needs no compiler."""
 
+import json
 import os
 import re
 import shutil
 
 import pytest
 
-from harness import ROOT, run
+from containers import release_file
+from harness import ROOT, background, free_port, output_of, run, until
+from harness.certificates import Certificate
 from harness.signing import commands_to_verify, create_key, empty_keyring, export_key
 
 
@@ -81,18 +84,26 @@ def test_an_unusable_key_is_refused_before_the_build(dist, keys, key):
     assert not dist.exists()
 
 
-@pytest.fixture
-def publish(dist, keys):
-    """Signs a release with a real chart. Returns a function that publishes it, with programs that only note their arguments."""
-    root, registry = dist.parent, {"REGISTRY_HOST": "registry.invalid", "GITHUB_REPOSITORY": "Owner/Name", "SOURCE_DATE_EPOCH": "1"}
-    assert run(root / "scripts/release", "chart", env=registry).returncode == 0
+def prepare_to_publish(dist, keys, host, image, site):
+    """Signs a release with these two files and a new chart. Returns the variables that publish it in the registry `host`."""
+    root, registry = dist.parent, {"REGISTRY_HOST": host, "GITHUB_REPOSITORY": "Owner/Name", "SOURCE_DATE_EPOCH": "1"}
+    output_of(root / "scripts/release", "chart", env=registry)
     name = next(dist.glob("*.tgz")).stem
-    (dist / f"{name}-oci.tar").write_text("an image")
-    assert run("tar", "-czf", dist / f"{name}-site.tar.gz", "LICENSE", cwd=root).returncode == 0
+    shutil.copy(image, dist / f"{name}-oci.tar")
+    shutil.copy(site, dist / f"{name}-site.tar.gz")
     (dist / "SHA256SUMS").write_text(run("sh", "-c", "sha256sum quorate*", cwd=dist).stdout)
     release(dist, "--key", "maintainer", "sign")
     export_key(keys["maintainer"], root / "packaging")
     shutil.copytree(ROOT / "server/api", root / "server/api")
+    return registry
+
+
+@pytest.fixture
+def publish(dist, keys):
+    """Returns a function that publishes a signed release, with programs that only note their arguments."""
+    root = dist.parent
+    output_of("tar", "-czf", "archive", "LICENSE", cwd=root)
+    registry = prepare_to_publish(dist, keys, "registry.invalid", root / "archive", root / "archive")
     for program in "skopeo", "helm":
         (root / program).write_text(f'#!/bin/sh\necho "$@" >>{root}/pushed\n')
         (root / program).chmod(0o755)
@@ -126,3 +137,30 @@ def test_only_files_that_the_owner_has_signed_are_published(dist, publish, mista
         sums.write_text(re.sub(".*-oci.tar\n", "", sums.read_text()) if mistake == "omitted" else sums.read_text())
         release(dist, "--key", "maintainer" if mistake == "omitted" else "other", "sign")
     assert publish() is None
+
+
+@pytest.mark.night
+def test_users_pull_the_signed_image_and_chart_from_a_real_registry(dist, keys, folder, monkeypatch):
+    """This test publishes the image and the site that `make release` has made. `./dev test publish` gets Helm and the registry."""
+    host, image = f"127.0.0.1:{free_port()}", release_file("*-oci.tar")
+    ca = Certificate(folder, "ca")
+    certificate = ca.issue("registry", hosts=["127.0.0.1"])
+    (folder / "registry.json").write_text(json.dumps({
+        "version": "0.1", "storage": {"inmemory": {}}, "log": {"level": "warn", "accesslog": {"disabled": True}},
+        "http": {"addr": host, "tls": {"certificate": str(certificate.pem), "key": str(certificate.key)}}}))
+    monkeypatch.setenv("SSL_CERT_FILE", str(ca.pem))
+    monkeypatch.setenv("HOME", str(folder))  # for Helm's cache
+    registry = prepare_to_publish(dist, keys, host, image, release_file("*-site.tar.gz"))
+
+    with background(ROOT / "build/debian/registry/usr/bin/docker-registry", "serve", folder / "registry.json"):
+        until(lambda: run("curl", "--fail", "--cacert", ca.pem, f"https://{host}/v2/").returncode == 0, "the registry answers")
+        output_of(folder / "scripts/release", "publish", env=registry)
+        installation = output_of("helm", "template", "store", f"oci://{host}/owner/name/charts/quorate")
+        of_chart, = set(re.findall(r"image: \"?([^\s\"]+)", installation))
+        tag, = json.loads(output_of("skopeo", "list-tags", f"docker://{host}/owner/name/etcd"))["Tags"]
+        signed = output_of("skopeo", "inspect", "--raw", f"oci-archive:{image}")
+        for name in of_chart, f"{host}/owner/name/etcd:{tag}":
+            assert output_of("skopeo", "inspect", "--raw", f"docker://{name}") == signed
+            output_of("skopeo", "copy", "--all", f"docker://{name}", f"oci:{folder}/pulled:image")
+    for page in "index.html", "playground.html", "playground.wasm":
+        assert (folder / "build/published-site" / page).exists()

@@ -246,6 +246,8 @@ endfunction()
 release_step(busy release_programs unshare --map-root-user --net ${night_pytest} tests/release/programs_test.py)
 release_step(busy two_builds ${night_pytest} tests/release/two_builds_test.py)
 release_step(busy debs ${night_pytest} tests/release/debs_test.py)
+release_step(waits publish sh -c [[scripts/unpack bookworm build/debian/registry docker-registry && exec "$@"]] sh
+  scripts/with-kubernetes ${night_pytest} tests/release/signature_test.py)
 release_step(alone kubeadm_image scripts/with-kubernetes ${night_pytest} tests/release/kubeadm_image_test.py)
 release_step(alone exercise scripts/with-kubernetes ${night_pytest} tests/release/exercise_test.py)
 release_step(alone chart scripts/with-kubernetes --node ${night_pytest} tests/release/chart_test.py)
