@@ -177,6 +177,7 @@ foreach(file IN LISTS bug_files)
   step(night busy mutants_${bugs} scripts/dev/mutants ${bugs})
 endforeach()
 step(night busy unit_tests_slowest ${unit_tests} -R ${slowest_unit_tests})
+step(night busy separate_sources scripts/dev/build debug)  # a unity build hides missing includes
 step(night busy portable_gcc env CXXFLAGS=-O1 scripts/dev/portable gcc)
 step(night busy portable_libcxx scripts/dev/portable libcxx)
 step(night busy debian13 sh -c "scripts/setup debian13 && exec scripts/in-debian13 make test")

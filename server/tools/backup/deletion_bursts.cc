@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "quorate/time.h"
+
 namespace quorate::backup {
 namespace {
 
