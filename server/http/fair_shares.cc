@@ -168,7 +168,7 @@ rpc::RequestTicket FairShares::admit_write(const MeteredConnection& connection, 
   if (!may_add_request(connection)) {
     return nullptr;
   }
-  ClientShare& client = *connection.client_;
+  const ClientShare& client = *connection.client_;
   return ticket_of(client,
                    writes_.admit(client.pending, bytes + kRequestOverhead, arrival, last_run_));
 }

@@ -14,8 +14,8 @@ class FrameBody {
  public:
   // The argument must outlive the view.
   FrameBody(const Bytes& whole) : parts_(&whole, 1) {}  // NOLINT(google-explicit-constructor)
-  FrameBody(const std::vector<Bytes>& parts)
-      : parts_(parts) {}  // NOLINT(google-explicit-constructor)
+  // NOLINTNEXTLINE(google-explicit-constructor)
+  FrameBody(const std::vector<Bytes>& parts) : parts_(parts) {}
 
   [[nodiscard]] std::span<const Bytes> parts() const { return parts_; }
   [[nodiscard]] std::size_t size() const {
