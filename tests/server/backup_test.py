@@ -268,7 +268,8 @@ def test_a_deletion_of_very_many_short_keys_is_recorded(cluster, backup):
     deletion = int(member.status()["header"]["revision"]) + 1
     member.try_call("kv/deleterange", key=encoded("/"), range_end=encoded("0"))  # on a busy machine, the answer is a timeout
     backup.wait_for(deletion)
-    assert "The 0 keys" in backup.do("verify") and "copying" not in backup.log()
+    assert "The 0 keys" in backup.do("verify")
+    assert "copying" not in backup.log().partition("recording changes")[2], "the deletion has not come from the watch"
 
 
 @night
