@@ -131,8 +131,9 @@ void FairShares::set_memory(MeteredConnection& connection, std::size_t bytes) {
   }
 }
 
-// A client's large responses count only if they exceed the memory of all connections. An ordinary
-// list must not pay for the stalled watches of others while the index is full.
+// Returns the client that must lose a connection. A client's large responses count only if they
+// exceed max_connection_memory. Otherwise, an ordinary list could be closed because the watches of
+// another client have stalled.
 const ClientShare& FairShares::heaviest_client() const {
   const std::size_t limit = options_.max_connection_memory;
   const auto weight_of = [&](const auto& entry) {

@@ -106,8 +106,8 @@ class FairShares {
   // Returns whether a connection may read more input although `buffered` bytes wait for their turn.
   [[nodiscard]] bool may_read_ahead(std::size_t buffered) const;
   // Records the memory of a connection. If all connections together exceed the limit, closes some
-  // of them, which may include this one. The index and the large responses share this memory, so
-  // the limit can fall to a quarter. A client with a huge response then loses a connection first.
+  // of them, which may include this one. The limit falls to a quarter of max_connection_memory
+  // while the index and the large responses need the other three quarters.
   void set_memory(MeteredConnection& connection, std::size_t bytes);
 
   // Gives turns to the waiting connections for a short time. Returns the time at which it must be

@@ -4,7 +4,8 @@
 //     event loop: wait for the client -> applier: pin the index -> worker: read and send
 //
 // The stream holds nothing of the store while it waits, so its client may be as slow as it likes.
-// As in etcd, the call fails if a compaction removes its revision before the last part.
+// All parts show the same revision. If a compaction removes that revision before the stream has
+// read its last part, the call fails, as it does in etcd.
 #include "server/services/services.h"
 
 #include <algorithm>

@@ -16,10 +16,11 @@
 namespace quorate::server {
 
 // SnapshotStreams: the actor that sends snapshots to clients. It sends one piece to each client in
-// turn. It reads from views of the store, so the store can apply commands at the same time. A
-// client that does not read receives no more pieces, but its view keeps compacted data on the disk.
-// So the call ends if its client stalls (Reply::when_room_unless_stalled()). The view does not keep
-// old keys in the index. The streams slow down while writes take long (transfer_rate.h).
+// turn. It reads from views of the store, so the store can apply commands at the same time. The
+// streams slow down while writes take long (transfer_rate.h).
+//
+// A view keeps compacted data on the disk, although not in the index. To free this space, the
+// server ends the call of a client that stops reading (Reply::when_room_unless_stalled()).
 class SnapshotStreams {
  public:
   // Requires: `context` outlives this object.

@@ -43,8 +43,8 @@ struct StoreLosses {
 // memory for each key. Requires: `into` is open and empty.
 Result<StoreLosses> salvage_store(const EngineReader& damaged, StorageEngine& into);
 
-// Returns whether the command is a transaction that compares a placeholder. Its branch is unknown,
-// so the caller must apply neither this command nor a later one.
+// Returns whether the command is a transaction that compares a lost value. The result of this
+// comparison is unknown, so the caller must stop applying the log before this command.
 Result<bool> compares_lost_value(Store& store, const StoreLosses& losses, std::string_view command);
 
 // Deletes the placeholders from the salvaged store, and compacts it. Keys that a later command has
