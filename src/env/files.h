@@ -50,6 +50,9 @@ class File {
   }
   // Makes all previous writes durable.
   virtual Result<void> sync() = 0;
+  // Writes this part of the file from the page cache to the disk, and waits for it. This makes
+  // nothing durable, but leaves less work for sync(), which would delay the syncs of other files.
+  virtual Result<void> write_back(std::uint64_t /*offset*/, std::size_t /*size*/) { return {}; }
   virtual Result<std::uint64_t> size() = 0;
   virtual Result<void> resize(std::uint64_t size) = 0;  // reserves space for added zeros
 

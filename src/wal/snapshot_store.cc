@@ -42,7 +42,8 @@ Error broken_off() { return {ErrorCode::kIo, "this node is stopping"}; }
 
 using OnPiece = std::function<Result<void>(std::uint64_t offset, std::string_view bytes)>;
 
-// Computes the size and the checksum of a file, and optionally syncs it.
+// Computes the size and the checksum of a file, and optionally syncs it. Before the sync, it writes
+// the file back piece by piece, because the syncs of the log would wait behind one large sync.
 Result<ManifestFile> measure(env::Files& files, const std::atomic<bool>& ending,
                              const std::string& folder, const std::string& name, bool and_sync,
                              const OnPiece& on_piece = {}) {
@@ -62,6 +63,9 @@ Result<ManifestFile> measure(env::Files& files, const std::atomic<bool>& ending,
     const std::string_view bytes = std::string_view{piece}.substr(0, read.value());
     if (on_piece) {
       QUORATE_RETURN_IF_ERROR(on_piece(measured.size, bytes));
+    }
+    if (and_sync && bytes.size() == kPiece) {
+      QUORATE_RETURN_IF_ERROR((*file)->write_back(measured.size, kPiece));
     }
     if (ending) {
       return broken_off();

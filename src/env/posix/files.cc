@@ -193,6 +193,19 @@ class PosixFile final : public File {
     return {};
   }
 
+  // Returns write errors, because Linux reports each of them only once, and sync() would succeed.
+  Result<void> write_back(std::uint64_t offset, std::size_t size) override {
+    const auto write = [&] {
+      return ::sync_file_range(descriptor_.number(), static_cast<off_t>(offset),
+                               static_cast<off_t>(size),
+                               SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+    };
+    if (uninterrupted(write) != 0 && errno != ENOSYS) {
+      return refused("sync", path_, errno);
+    }
+    return {};
+  }
+
   Result<std::uint64_t> size() override {
     struct stat status{};
     if (::fstat(descriptor_.number(), &status) != 0) {

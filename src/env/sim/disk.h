@@ -82,6 +82,7 @@ struct DiskBehavior {
   Latency name{Duration{3}, Duration{30}, 500};
   std::uint64_t bytes_per_us = 500;  // throughput of reads, and of syncs with unsynced data
   std::uint32_t slowness = 1;        // a factor for the duration of all calls
+  Duration sync_delay{0};            // added to each sync
   bool ignores_syncs = false;        // sync() of a file returns success, but makes nothing durable
 };
 
@@ -149,6 +150,8 @@ class SimulatedDisk {
   [[nodiscard]] bool has_faults() const {
     return !faults_.empty() || quota_ != 0 || behavior_.slowness > 1;
   }
+  // Returns the bytes of all calls of File::write_back(), which has no other effect here.
+  [[nodiscard]] std::uint64_t written_back() const { return written_back_; }
   [[nodiscard]] std::uint64_t used_bytes() const { return tree_.used_bytes(); }
   // Writes the data of the next write to a wrong place. This affects a file whose path contains
   // `path`. The data goes to the file `to` (empty: the same file), `by` bytes behind the correct
@@ -235,6 +238,7 @@ class SimulatedDisk {
   std::unique_ptr<DiskFiles> files_;
   bool on_ = true;
   std::uint64_t boot_ = 1;
+  std::uint64_t written_back_ = 0;
   std::uint64_t operations_ = 0;
   std::uint64_t crash_point_ = 0;
   bool crash_before_ = true;

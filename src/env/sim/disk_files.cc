@@ -60,6 +60,10 @@ class DiskFiles::OpenFile final : public env::File {
     }
     return disk_.sync(path_, *inode_);
   }
+  Result<void> write_back(std::uint64_t /*offset*/, std::size_t size) override {
+    disk_.written_back_ += size;
+    return {};
+  }
   Result<std::uint64_t> size() override {
     if (boot_ != disk_.boot_) {
       return dead(path_);

@@ -79,6 +79,14 @@ struct SnapshotDisk {
   std::function<void()> while_checked;  // called while the received files are verified
 };
 
+// The syncs of the log would have to wait for one sync of the whole file.
+TEST(SnapshotFiles, AreWrittenBackInPiecesBeforeTheirSync) {
+  SnapshotDisk one;
+  one.put(one.snapshots.begin(kGroup, kAt).value() + "/data", std::string(5U << 20U, 'd'));
+  ASSERT_TRUE(one.snapshots.seal(kGroup, meta(kAt.index.value(), kAt.term.value())).has_value());
+  EXPECT_EQ(one.disk.written_back(), 5U << 20U);
+}
+
 TEST(Snapshots, ASealedSnapshotSurvivesAPowerFailure) {
   SnapshotDisk place;
   const auto taken = place.take();
