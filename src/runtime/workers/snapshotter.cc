@@ -14,7 +14,9 @@ namespace quorate {
 namespace {
 
 constexpr std::uint64_t kPieceBytes = 256U << 10U;
-constexpr std::uint64_t kMaxRequestedPieces = 4;
+// The limit of the outstanding requests of all transfers together. It allows 200 MB/s at a round
+// trip of 30 ms, and the pieces fit into the sender's queue (TransportOptions::queue).
+constexpr std::uint64_t kMaxRequestedPieces = 24;
 // With a low bandwidth limit, the pieces become smaller, so that this many fit into a second.
 // Otherwise, the long pauses between them would look like a stalled transfer.
 constexpr std::uint64_t kMinPiecesPerSecond = 20;
@@ -295,7 +297,8 @@ void Snapshotter::on_snapshot_piece_received(const SnapshotterTask& task,
     return;
   }
   transfer.under_way -= std::min<std::uint64_t>(transfer.under_way, 1);
-  transfer.window = std::min(transfer.window + 1, kMaxRequestedPieces);
+  const std::uint64_t share = std::max<std::uint64_t>(kMaxRequestedPieces / transfers_.size(), 1);
+  transfer.window = std::min(transfer.window + 1, share);
   request_pieces(task.group, transfer);
 }
 

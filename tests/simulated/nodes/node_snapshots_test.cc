@@ -551,7 +551,7 @@ TEST_F(NodeSnapshots, Scenario15AFencedReplicaGetsASnapshotAlthoughNewerOnesAreM
   EXPECT_LT(made, 60) << "it never arrives";
 }
 
-// The follower must request several of the 32 pieces at the same time.
+// The follower must request many of the 32 pieces at the same time.
 TEST_F(NodeSnapshots, ATransferDoesNotWaitForEachPiece) {
   const auto [first, behind] = leave_follower_behind(8U << 20U);
   world.network().link(machine(behind), machine(first)).latency = {60ms, 60ms, 0};
