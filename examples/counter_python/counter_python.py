@@ -39,7 +39,7 @@ Config = struct(version=c_uint32, size=c_uint32, directory=c_char_p, address=c_c
                 quiesce_after_ms=c_uint64, compare_every=c_uint64, snapshot_after_bytes=c_uint64, segment_bytes=c_uint32,
                 max_waiting_requests=c_uint32, tls_certificate=c_char_p, tls_key=c_char_p, tls_trusted_ca=c_char_p,
                 on_event=c_void_p, event_context=c_void_p, initial_snapshot=c_char_p, cache_bytes=c_uint64,
-                log_bytes=c_uint64)
+                log_bytes=c_uint64, keep_slow_leader=c_uint64)
 
 # CDLL releases Python's global lock during each call. PyDLL would deadlock, because the callbacks need this lock.
 quorate = ctypes.CDLL("libquorate.so.0.1")

@@ -46,6 +46,9 @@ struct NodeEvent {
     kMembers,    // the members have changed; Group::status() returns the new ones
     kQuiescent,  // the group is idle, and sends no heartbeats (NodeOptions::quiesce_after)
     kAwake,      // the group is no longer quiescent
+    // The leader `node` has handed over, because the other members commit much faster without it.
+    // `text` has the symptom and the measured delays (docs/library/slow.md#a-sick-leader).
+    kSickLeader,
   };
   Kind kind = Kind::kNote;
   GroupId group;  // 0 if the event is about the whole node

@@ -30,7 +30,8 @@ struct Member {
   // members can read it in GroupStatus::members. Group::change() replaces it.
   std::string data = {};
   // The group prefers a leader with a high priority: the leader transfers the leadership to a voter
-  // with a higher priority as soon as this voter has applied the log.
+  // with a higher priority as soon as this voter has applied the log. After the handover of a sick
+  // leader, the group ignores priorities for a while (docs/library/slow.md#a-sick-leader).
   std::int32_t priority = 0;
   // A witness votes and acknowledges entries, but stores no commands, has no state machine, and
   // never leads (docs/library/membership.md). A node becomes a witness if this field is set in its
@@ -190,6 +191,9 @@ struct NodeOptions {
   // succeed if round trips and disk writes take longer than this timeout, but then a short delay
   // can cause an unnecessary election.
   std::chrono::milliseconds election_timeout{250};
+  // A leader hands over if its disk, network or CPU is so slow that the other members would commit
+  // much faster without it. If this is false, it hands over only if it commits nothing at all.
+  bool slow_leader_handover = true;
   // The maximum time that a request waits for other members. After this time, the fate of a command
   // is unknown, and a read is refused. Work on this node has no time limit: a committed command
   // waits until it is applied, and a snapshot until it is written.

@@ -28,6 +28,10 @@ void add_value(Fingerprint& into, const T& value) {
     into.add(value);
   } else if constexpr (std::same_as<T, std::vector<TermRun>>) {
     add_runs(into, value);
+  } else if constexpr (std::same_as<T, Duration>) {
+    into.add(static_cast<std::uint64_t>(value.count()));
+  } else if constexpr (std::is_enum_v<T>) {
+    into.add(static_cast<std::uint64_t>(value));
   } else {
     add(into, value);
   }

@@ -27,6 +27,8 @@ const std::array kOptions = {
     OptionField{"resend_timeout", &TestOptions::resend_timeout},
     OptionField{"snapshot_timeout", &TestOptions::snapshot_timeout},
     OptionField{"persist_timeout", &TestOptions::persist_timeout},
+    OptionField{"slow_leader_handover", &TestOptions::slow_leader_handover},
+    OptionField{"handover_backoff", &TestOptions::handover_backoff},
     OptionField{"read_timeout", &TestOptions::read_timeout},
     OptionField{"transfer_timeout", &TestOptions::transfer_timeout},
     OptionField{"pre_vote", &TestOptions::pre_vote},

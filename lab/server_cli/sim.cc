@@ -110,6 +110,9 @@ simenv::RunReport run_server(const Arguments& arguments, std::uint64_t seed) {
   setup.delays = simenv::Delays::draw(random, std::chrono::seconds{1}, std::chrono::seconds{1});
   setup.disk_faults = setup.replaces_members || arguments.disk_faults || random.one_in(2);
   setup.long_faults = random.one_in(2);
+  if (setup.delays.round_trip() == Duration{0} && random.one_in(4)) {
+    setup.sickness = simenv::kSicknesses.at(random.below(simenv::kSicknesses.size()));
+  }
   setup.only_faults = all_or(arguments.faults);
   setup.trace = arguments.sink;
   setup.trace_format = arguments.json ? TraceFormat::kJson : TraceFormat::kText;

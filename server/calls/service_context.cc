@@ -91,6 +91,16 @@ std::string describe_alarm(const kv::Alarm& alarm) {
                      pb::AlarmType_Name(static_cast<pb::AlarmType>(alarm.kind)));
 }
 
+static std::string reason_of_failed_transfer(const Outcome& outcome) {
+  if (outcome.why == Refusal::kTransferring) {
+    return "the leader is already handing over";
+  }
+  if (outcome.why == Refusal::kNotLeader) {
+    return "this member has lost the leadership meanwhile";
+  }
+  return outcome.detail.empty() ? describe(outcome) : outcome.detail;
+}
+
 void move_leadership(ServiceContext& context, NodeId target,
                      std::function<void(const rpc::Status&)> done) {
   Backend& backend = context.backend;
@@ -111,7 +121,9 @@ void move_leadership(ServiceContext& context, NodeId target,
     }
     backend.transfer(target, [&backend, done, term = raft_status->at.term](const Outcome& outcome) {
       if (!outcome.done()) {
-        done(status_of(fault::kTransferTimedOut));
+        rpc::Status status = status_of(fault::kTransferTimedOut);
+        status.message += ": " + reason_of_failed_transfer(outcome);
+        done(status);
         return;
       }
       // The Raft driver reports this outcome, so this runs on the event loop.

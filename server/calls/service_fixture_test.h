@@ -171,7 +171,8 @@ class MemoryBackend final : public Backend {
     done(done_at({}));
   }
   void transfer(NodeId /*target*/, Done done) override {
-    done(next_leader_hangs_ ? quorate::refused(Refusal::kTimedOut, "") : done_at({}));
+    done(next_leader_hangs_ ? quorate::refused(Refusal::kTimedOut, "the target does not answer")
+                            : done_at({}));
   }
   void snapshot(Done done) override {
     ++snapshots_;

@@ -307,6 +307,7 @@ void ClusterBackend::on_event(const NodeEvent& event) {
       reached_since_.emplace(event.node, env_.now());
     } else {
       reached_since_.erase(event.node);
+      transfer_rate_.on_peer_down(event.node);
     }
     stats_.reached(event.node, event.kind == NodeEvent::Kind::kPeerUp);
   }

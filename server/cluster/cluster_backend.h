@@ -134,7 +134,13 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   void on_sync(Duration took, std::uint64_t written, const Bytes* first) override;
   void on_machine_work(MachineWork what, Duration took) override { stats_.worked(what, took); }
   void on_timer_delay(Duration late) override { stats_.heartbeat_delayed(late); }
-  void on_traffic(NodeId node, const Traffic& traffic) override { stats_.measured(node, traffic); }
+  void on_traffic(NodeId node, const Traffic& traffic) override {
+    stats_.measured(node, traffic);
+    transfer_rate_.on_round_trip(node, traffic.round_trip);
+  }
+  void on_sick_leader(GroupId /*group*/, const SickLeaderRecord& sick) override {
+    stats_.count_sick_leader(sick.leader, sick.notice.symptom);
+  }
 
   Runtime& runtime() { return *runtime_.load(std::memory_order_acquire); }
 

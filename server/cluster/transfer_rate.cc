@@ -1,6 +1,7 @@
 #include "server/cluster/transfer_rate.h"
 
 #include <algorithm>
+#include <vector>
 
 namespace quorate::server {
 namespace {
@@ -23,15 +24,30 @@ void TransferRate::on_leader_entries(std::span<const raft::Entry> entries, Insta
 
 void TransferRate::on_applied(Index applied, Instant now) {
   if (measured_ && measured_->index <= applied) {
-    set_rate(now - measured_->appended, measured_->log_growth, now);
+    set_rate(now - measured_->appended, distance_, measured_->log_growth, now);
     measured_.reset();
   }
 }
 
-void TransferRate::set_rate(Duration latency, std::uint64_t log_growth, Instant now) {
-  const std::uint64_t bytes = std::max(kBytesPerWrite, kLeadOverLog * log_growth);
-  const auto ticks = static_cast<std::uint64_t>(std::max(latency, Duration{1}).count());
-  bytes_per_second_.store(std::max(kMinRate, bytes * kTicksPerSecond / ticks),
+void TransferRate::on_round_trip(NodeId peer, Duration time) {
+  Duration& shortest = round_trips_.try_emplace(peer, time).first->second;
+  shortest = std::min(shortest, time);
+  std::vector<Duration> all;
+  for (const auto& [each, round_trip] : round_trips_) {
+    all.push_back(round_trip);
+  }
+  std::ranges::sort(all);
+  distance_ = all[(all.size() - 1) / 2];
+}
+
+void TransferRate::set_rate(Duration latency, Duration of_distance, std::uint64_t log_growth,
+                            Instant now) {
+  const auto per_second = [](std::uint64_t bytes, Duration time) {
+    return bytes * kTicksPerSecond /
+           static_cast<std::uint64_t>(std::max(time, Duration{1}).count());
+  };
+  bytes_per_second_.store(std::max({kMinRate, per_second(kBytesPerWrite, latency - of_distance),
+                                    per_second(kLeadOverLog * log_growth, latency)}),
                           std::memory_order_relaxed);
   valid_until_.store(now + kValidity, std::memory_order_relaxed);
 }

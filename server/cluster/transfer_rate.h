@@ -2,6 +2,7 @@
 //
 // These transfers share the disk, the network and the processors with the clients' writes. So the
 // rate follows the latency of the writes: the longer they take, the slower the transfers become.
+// The part of the latency that is due to the distance between the members does not count.
 // Without recent writes, there is no limit. This also holds if the writes cannot be committed
 // before a transfer is complete (ADR 41).
 #pragma once
@@ -9,6 +10,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <span>
 
@@ -33,8 +35,12 @@ class TransferRate {
   // A leader measures its entries, because the clients may send their writes to other members.
   void on_leader_entries(std::span<const raft::Entry> entries, Instant now);
   void on_applied(Index applied, Instant now);
-  // A follower measures the writes of its own clients.
-  void on_forwarded_write(Duration latency, Instant now) { set_rate(latency, 0, now); }
+  // A follower measures the writes of its own clients, which take two round trips.
+  void on_forwarded_write(Duration latency, Instant now) {
+    set_rate(latency, 2 * distance_, 0, now);
+  }
+  void on_round_trip(NodeId peer, Duration time);
+  void on_peer_down(NodeId peer) { round_trips_.erase(peer); }
 
   // Returns for how long a sender must pause after it has sent `bytes`. Thread-safe.
   [[nodiscard]] Duration pause_after(std::uint64_t bytes, Instant now) const;
@@ -45,9 +51,12 @@ class TransferRate {
     Instant appended;
     std::uint64_t log_growth = 0;  // in bytes, since then
   };
-  void set_rate(Duration latency, std::uint64_t log_growth, Instant now);
+  void set_rate(Duration latency, Duration of_distance, std::uint64_t log_growth, Instant now);
 
   std::optional<MeasuredEntry> measured_;
+  // The shortest round trip to each connected peer. Longer ones may be due to a transfer.
+  std::map<NodeId, Duration> round_trips_;
+  Duration distance_{0};  // the round trip within which a majority answers
   std::atomic<std::uint64_t> bytes_per_second_{kMinRate};
   std::atomic<Instant> valid_until_{Instant::min()};
 };

@@ -35,6 +35,18 @@ TEST_F(TransferRateTest, FallsWhileWritesAreSlowButHasAMinimum) {
   EXPECT_EQ(rate.pause_after(TransferRate::kMinRate, now), 1s);
 }
 
+TEST_F(TransferRateTest, IgnoresTheDistanceButNotAFullLink) {
+  rate.on_round_trip(NodeId{2}, 30ms);
+  rate.on_round_trip(NodeId{3}, 80ms);
+  append(1, 100);
+  apply_after(32ms, 1);
+  EXPECT_EQ(rate.pause_after(TransferRate::kBytesPerWrite, now), 2ms);
+  rate.on_round_trip(NodeId{2}, 48ms);
+  append(2, 100);
+  apply_after(50ms, 2);
+  EXPECT_EQ(rate.pause_after(TransferRate::kBytesPerWrite, now), 20ms);
+}
+
 TEST_F(TransferRateTest, ExceedsTheGrowthOfTheLog) {
   constexpr std::size_t kLarge = 3'000'000;
   append(1, kLarge);

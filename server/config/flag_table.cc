@@ -311,6 +311,10 @@ const ServeFlag kFlags[] = {
      "with an empty data directory, found or join the cluster, or replace the lost member; "
      "needs --peer-trusted-ca-file, unless the peer port is on loopback or a Unix socket",
      reader::truth<&O::self_heal>},
+    {"slow-leader-handover", kSupported, kSwitch,
+     "a leader hands over if the others would commit much faster without it; if false, only if it "
+     "commits nothing",
+     reader::truth<&O::slow_leader_handover>},
     {"strict-reconfig-check", kSupported, kSwitch,
      "refuse to add or remove a member if the quorum may be lost",
      reader::truth<&O::strict_reconfig_check>},

@@ -55,6 +55,7 @@ struct ServeOptions : http::HttpOptions, ServiceSettings {
   std::string initial_cluster_state = "new";
   bool force_new_cluster = false;
   bool self_heal = false;
+  bool slow_leader_handover = true;
   std::string initial_cluster_token = "etcd-cluster";
   std::chrono::milliseconds heartbeat_interval{100};
   std::string auto_compaction_mode = "periodic";

@@ -632,6 +632,7 @@ RuntimeOptions runtime_options_of(const ServeOptions& options, const ServerConfi
   runtime.advertised = config.advertises_urls ? config.advertised.front() : runtime.listen;
   runtime.group_with_addresses = kStoreGroup;
   runtime.core.set_timeouts(options.heartbeat_interval, options.election_timeout);
+  runtime.core.slow_leader_handover = options.slow_leader_handover;
   runtime.campaigns_early = true;
   runtime.deadline = std::chrono::seconds{5} + 2 * Duration{options.election_timeout};
   // The client port limits the writes. The runtime's limits are higher, because they also refuse

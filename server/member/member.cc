@@ -23,8 +23,6 @@ constexpr Duration kExtraDeadline = std::chrono::seconds{1};
 constexpr Duration kCheckInterval = std::chrono::seconds{1};
 constexpr Duration kSurveyInterval = std::chrono::milliseconds{250};
 constexpr Duration kGracePeriod = std::chrono::minutes{1};
-// The member reports that its disk hangs if its log makes no progress for this time.
-constexpr Duration kHangTimeout = std::chrono::seconds{4};
 // When the member stops, running calls have this much time to complete.
 constexpr Duration kDrainTimeout = std::chrono::seconds{1};
 // InitialCorruptCheck delays the start by at most this time, and then continues in the background.
@@ -520,19 +518,23 @@ Result<void> Member::run_checks(const Result<Status>& status) {
   return {};
 }
 
-// Reports a hanging disk. Reads do not reveal it while no member can commit anything.
+// A full disk has its own warning.
 void Member::check_log_progress(const BasicStatus& at) {
   ServerStats& stats = backend_->stats();
-  if (std::exchange(stable_, at.stable) != at.stable || at.stable >= at.last.index ||
-      stats.disk_is_full()) {
-    log_blocked_since_ = kNever;
-  } else {
-    log_blocked_since_ = std::min(log_blocked_since_, env_.now());
+  const LogDelay delay = commit_watch_.check(at, env_.now());
+  if (stats.set_log_delay(delay) == delay || stats.disk_is_full()) {
+    return;
   }
-  const bool hangs = log_blocked_since_ <= env_.now() - kHangTimeout;
-  if (!stats.set_log_hangs(hangs) && hangs) {
+  if (delay == LogDelay::kDisk) {
     log_.warn("a write to the log has not finished for seconds; check the disk",
               {{"path", config_.node_directory}});
+  } else if (delay == LogDelay::kQuorum) {
+    log_.warn(
+        "entries have waited for their commit for seconds; check the network and the disks of the "
+        "other members",
+        {{"leader", at.leader},
+         {"commit-index", at.committed.value()},
+         {"last-index", at.last.index.value()}});
   }
 }
 

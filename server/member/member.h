@@ -30,6 +30,7 @@
 #include "server/config/server_config.h"
 #include "server/logging/logger.h"
 #include "server/member/admissions.h"
+#include "server/member/commit_watch.h"
 #include "server/member/event_log.h"
 #include "server/member/member_host.h"
 #include "server/member/member_tls.h"
@@ -156,8 +157,7 @@ class Member {
   std::optional<DiskSpace> disk_;   // nullopt if the free space is unknown
   // Since this time, the store has waited for room although the disk has room.
   Instant store_blocked_since_ = kNever;
-  Index stable_;                        // the last durable entry at the previous check
-  Instant log_blocked_since_ = kNever;  // since this time, entries have waited after `stable_`
+  CommitWatch commit_watch_;
   bool has_logged_kept_store_ = false;
   std::stop_source ending_;
 

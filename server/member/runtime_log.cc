@@ -19,6 +19,7 @@ Severity RuntimeLog::choose_severity(const RuntimeEvent& event) const {
   switch (event.kind) {
     case NodeEvent::Kind::kPeerDown:
     case NodeEvent::Kind::kDiskFull:
+    case NodeEvent::Kind::kSickLeader:
     case NodeEvent::Kind::kNote:
       return Severity::kWarn;
     case NodeEvent::Kind::kFenced:
@@ -65,8 +66,6 @@ void RuntimeLog::on_state_change(GroupId /*group*/, const BasicStatus& status, S
     log_.info("installed a snapshot", {{"index", status.snapshot.value()}});
   } else if (change == StateChange::kSteppedDownNoQuorum) {
     log_.warn("this leader steps down, because no majority answers", {term});
-  } else if (change == StateChange::kSteppedDownSlowDisk) {
-    log_.warn("this leader steps down, because its disk is too slow", {term});
   } else {
     log_.debug("the state of Raft has changed",
                {{"change", describe(change)}, term, {"last-index", status.last.index.value()}});

@@ -75,8 +75,9 @@ void health(ServiceContext& context, const rpc::PageRequest& request, const rpc:
   const bool needs_log = !has(request.query, "serializable=true");
   examine(context, request.query, [&context, needs_log, reply](std::string why) {
     // /readyz still passes, so that a load balancer keeps sending renewals of leases.
-    if (why.empty() && needs_log && context.backend.stats().log_hangs()) {
-      why = "THE DISK HANGS";
+    const LogDelay delay = context.backend.stats().log_delay();
+    if (why.empty() && needs_log && delay != LogDelay::kNone) {
+      why = delay == LogDelay::kDisk ? "THE DISK HANGS" : "WRITES ARE NOT COMMITTED";
     }
     if (why.empty() && context.backend.store_condition().needs_replacement()) {
       why = kDamaged;

@@ -86,6 +86,26 @@ void add_peers(PrometheusWriter& text, NodeId self, const ServerStats::Values& v
   }
 }
 
+// Each member has all series from the start, because increase() misses the first value of a series.
+void add_sick_leaders(PrometheusWriter& text, NodeId self, const ServerStats::Values& values) {
+  using enum raft::Symptom;
+  auto counts = values.sick_leaders;
+  for (const raft::Symptom symptom : {kSlowDisk, kSlowReplication, kLateTimers, kSlowForwarding}) {
+    counts.try_emplace({self, symptom});
+    for (const auto& [id, peer] : values.peers) {
+      counts.try_emplace({id, symptom});
+    }
+  }
+  text.begin(
+      "quorate_sick_leaders_total", MetricKind::kCounter,
+      "Handovers of leaders whose disk, network or CPU was too slow, by member and symptom.");
+  for (const auto& [key, count] : counts) {
+    text.add(static_cast<double>(count),
+             fmt::format("{},{}", label("member", hex_of_number(key.first.value())),
+                         label("symptom", describe(key.second))));
+  }
+}
+
 void add_log_metrics(PrometheusWriter& text, const DroppedLines& dropped) {
   text.counter("quorate_log_dropped_lines_total",
                "Log lines that a blocked or failing output has lost.", dropped.events);
@@ -173,6 +193,7 @@ void add_measures(PrometheusWriter& text, NodeId self, const ServerStats::Values
   text.counter("etcd_debugging_server_lease_expired_total",
                "Expired leases that this member has revoked as the leader.", values.leases_ended);
   add_peers(text, self, values);
+  add_sick_leaders(text, self, values);
   add_resources(text, values.resources);
   add_repairs(text, values);
 }

@@ -120,7 +120,8 @@ TEST_F(MaintenanceServiceTest, ATransferToAMemberThatHangsTimesOut) {
   EXPECT_TRUE(move().ok());
   backend.hang_next_leader();
   EXPECT_EQ(move(), (rpc::Status{rpc::Code::kUnavailable,
-                                 "etcdserver: request timed out, leader transfer took too long"}));
+                                 "etcdserver: request timed out, leader transfer took too long: "
+                                 "the target does not answer"}));
 }
 
 TEST_F(MaintenanceServiceTest, NoHashIsComputedForAClientThatHasLeft) {

@@ -47,6 +47,9 @@ struct SlowLimits {
 // Returns an empty histogram for one sample of the console. Its buckets range from 16 µs to 8 s.
 inline Histogram sample_histogram() { return {std::chrono::microseconds{16}, 20}; }
 
+// What the entries of this member have waited for since several seconds, if anything.
+enum class LogDelay : std::uint8_t { kNone, kDisk, kQuorum };
+
 class ServerStats {
  public:
   struct PeerStats {
@@ -79,6 +82,7 @@ class ServerStats {
     std::uint64_t leases_revoked = 0;
     std::uint64_t leases_ended = 0;  // expired leases that this leader has revoked
     std::uint64_t leases_renewed = 0;
+    std::map<std::pair<NodeId, raft::Symptom>, std::uint64_t> sick_leaders;  // their handovers
     bool store_is_full = false;
     bool log_is_full = false;
     bool disk_is_low = false;    // the store is near this member's own limit, or above it
@@ -105,9 +109,13 @@ class ServerStats {
   [[nodiscard]] bool disk_is_full() const;
   void set_disk_low(bool is_low);
   void set_memory_low(bool is_low);
-  // Sets whether a write to the log has been unfinished for seconds. Returns the previous value.
-  bool set_log_hangs(bool hangs) { return log_hangs_.exchange(hangs); }
-  [[nodiscard]] bool log_hangs() const { return log_hangs_; }
+  // Returns the previous value.
+  LogDelay set_log_delay(LogDelay delay) { return log_delay_.exchange(delay); }
+  [[nodiscard]] LogDelay log_delay() const { return log_delay_; }
+  void count_sick_leader(NodeId member, raft::Symptom symptom) {
+    const MutexLock lock{mutex_};
+    ++values_.sick_leaders[{member, symptom}];
+  }
   void set_outvoted_stores(std::vector<std::string> folders);
   void set_repairs(std::vector<Repair> repairs);
   void set_resources(Resources resources) {
@@ -150,7 +158,7 @@ class ServerStats {
 
   const SlowLimits limits_;
   std::atomic<bool> is_fenced_ = false;
-  std::atomic<bool> log_hangs_ = false;
+  std::atomic<LogDelay> log_delay_ = LogDelay::kNone;
   mutable Mutex mutex_;
   Values values_ QUORATE_GUARDED_BY(mutex_);
   Histogram recent_syncs_ QUORATE_GUARDED_BY(mutex_) = sample_histogram();

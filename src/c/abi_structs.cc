@@ -157,6 +157,11 @@ Result<NodeOptions> node_options(const quorate_node_config& config) {
     return node_field("forward", std::to_string(config.forward) + "; must be 0 or 1");
   }
   options.forward = config.forward == 1;
+  if (config.keep_slow_leader > 1) {
+    return node_field("keep_slow_leader",
+                      std::to_string(config.keep_slow_leader) + "; must be 0 or 1");
+  }
+  options.slow_leader_handover = config.keep_slow_leader == 0;
   if (config.compare_every != 0) {
     options.compare_every = config.compare_every == QUORATE_NEVER ? 0 : config.compare_every;
   }
@@ -169,7 +174,8 @@ Result<NodeOptions> node_options(const quorate_node_config& config) {
 
 namespace {
 
-static_assert(static_cast<std::uint32_t>(NodeEvent::Kind::kAwake) + 1 == QUORATE_EVENT_AWAKE);
+static_assert(static_cast<std::uint32_t>(NodeEvent::Kind::kSickLeader) + 1 ==
+              QUORATE_EVENT_SICK_LEADER);
 static_assert(static_cast<std::uint32_t>(NodeEvent::Kind::kFenced) + 1 == QUORATE_EVENT_FENCED);
 static_assert(static_cast<std::uint32_t>(Health::kInternalError) == QUORATE_HEALTH_INTERNAL_ERROR);
 static_assert(kMaxCommandBytes == QUORATE_MAX_COMMAND_BYTES);

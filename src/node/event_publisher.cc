@@ -19,7 +19,7 @@ std::optional<Kind> kind_of(StateChange what) {
     case StateChange::kBecameCandidate:
     case StateChange::kBecameLeader:
     case StateChange::kSteppedDownNoQuorum:
-    case StateChange::kSteppedDownSlowDisk:
+    case StateChange::kSteppedDownSick:
     case StateChange::kSteppedDownRemoved:
       return Kind::kRole;
     case StateChange::kSnapshotInstalled:
@@ -31,6 +31,8 @@ std::optional<Kind> kind_of(StateChange what) {
     case StateChange::kWokeUp:
       return Kind::kAwake;
     case StateChange::kTruncated:
+    case StateChange::kLeaderWasSick:  // StatusReporter adds the evidence to these two
+    case StateChange::kHandoverDidNotHelp:
       return std::nullopt;
   }
   return std::nullopt;
@@ -57,7 +59,8 @@ std::optional<Health> health_after(Kind kind) {
 // Returns whether events of this kind report a problem, or the end of one.
 bool concerns_a_problem(Kind kind) {
   return health_after(kind) || kind == Kind::kDiskFull || kind == Kind::kDiskHasSpace ||
-         kind == Kind::kDiverged || kind == Kind::kRemoved || kind == Kind::kNote;
+         kind == Kind::kDiverged || kind == Kind::kRemoved || kind == Kind::kSickLeader ||
+         kind == Kind::kNote;
 }
 
 }  // namespace
@@ -273,6 +276,8 @@ const char* describe(NodeEvent::Kind kind) {
       return "quiescent";
     case Kind::kAwake:
       return "awake";
+    case Kind::kSickLeader:
+      return "sick_leader";
   }
   return "?";
 }

@@ -30,7 +30,7 @@ class EventPublisher final : public RuntimeObserver, public CommandObserver {
   enum class RequestKind : std::uint8_t { kCommand, kRead, kOther, kWait };
   static constexpr std::size_t kRequestKinds = 4;
   static constexpr std::size_t kFates = 4;
-  static constexpr std::size_t kEvents = 20;
+  static constexpr std::size_t kEvents = 21;
 
   struct TimedRequest {
     RequestKind what = RequestKind::kOther;
@@ -71,6 +71,13 @@ class EventPublisher final : public RuntimeObserver, public CommandObserver {
     return machine_work_;
   }
 
+  // Returns how often each member has handed over as a sick leader, for each symptom.
+  using SickLeaders = std::map<std::pair<NodeId, Symptom>, std::uint64_t>;
+  [[nodiscard]] SickLeaders sick_leaders() const {
+    const MutexLock lock{mutex_};
+    return sick_leaders_;
+  }
+
   // The reason why this node does not take part in a group, if there is one.
   struct Trouble {
     Health health = Health::kHealthy;
@@ -98,6 +105,10 @@ class EventPublisher final : public RuntimeObserver, public CommandObserver {
   void on_event(const NodeEvent& event) override;
   void on_leader_change(GroupId group, NodeId leader, Term term) override;
   void on_leader_ready(GroupId group, Term term) override;
+  void on_sick_leader(GroupId /*group*/, const SickLeaderRecord& sick) override {
+    const MutexLock lock{mutex_};
+    ++sick_leaders_[{sick.leader, sick.notice.symptom}];
+  }
   void on_hash(GroupId group, Index applied, std::uint64_t hash) override;
   [[nodiscard]] bool traces() const override { return tracer_ != nullptr; }
   void on_step(GroupId group, Instant now, const BasicStatus& before, const BasicStatus& after,
@@ -136,6 +147,7 @@ class EventPublisher final : public RuntimeObserver, public CommandObserver {
   Histogram syncs_ QUORATE_GUARDED_BY(mutex_){kFirstBound, kBounds};
   std::vector<Histogram> machine_work_ QUORATE_GUARDED_BY(mutex_) =
       std::vector(4, Histogram{kFirstBound, kBounds});
+  SickLeaders sick_leaders_ QUORATE_GUARDED_BY(mutex_);
   std::map<GroupId, Trouble> troubles_
       QUORATE_GUARDED_BY(mutex_);  // group 0 stands for the whole node
 };

@@ -330,6 +330,7 @@ Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& 
   settings.core.set_timeouts(options.heartbeat_interval, options.election_timeout);
   settings.core.quiesce_after = options.quiesce_after;
   settings.core.lease_reads = options.lease_reads;
+  settings.core.slow_leader_handover = options.slow_leader_handover;
   settings.core.snapshot_for_empty_peers = true;
   settings.group_options = options.group_options;
   const Location* const listed = members->find(settings.id);

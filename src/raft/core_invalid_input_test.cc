@@ -40,6 +40,7 @@ TEST(Input, ErrorsNameTheOptionThatIsOutOfRange) {
       {"resend_timeout", [](Options& o) { o.resend_timeout = Duration{0}; }},
       {"snapshot_timeout", [](Options& o) { o.snapshot_timeout = Duration{0}; }},
       {"persist_timeout", [](Options& o) { o.persist_timeout = Duration{0}; }},
+      {"handover_backoff", [](Options& o) { o.handover_backoff = Duration{0}; }},
       {"read_timeout", [](Options& o) { o.read_timeout = Duration{0}; }},
       {"transfer_timeout", [](Options& o) { o.transfer_timeout = Duration{0}; }},
       {"transfer_timeout", [](Options& o) { o.transfer_timeout = kTooLong; }},
@@ -417,6 +418,18 @@ TEST(Input, ReadsNeedAValidBatchNumber) {
   EXPECT_THAT(refusal_of(member, 1, ReadIndexRefused{{1, 2}}), HasSubstr("never requested"));
   EXPECT_EQ(refusal_of(member, 1, ReadIndexAnswer{{7, 2}, Index{}}), "");  // from before a restart
   EXPECT_THAT(refusal_of(member, 1, ReadIndexAnswer{{1, 1}, Index{kHuge}}), HasSubstr("index"));
+}
+
+TEST(Input, TheNumbersOfSpeedTestsAndHandoversAreLimited) {
+  const Member member;
+  for (const std::uint64_t wrong : {std::uint64_t{0}, kHuge}) {
+    EXPECT_THAT(refusal_of(member, 1, SpeedTest{wrong}), HasSubstr("bytes"));
+    EXPECT_THAT(refusal_of(member, 1, SpeedTestPassed{wrong}), HasSubstr("bytes"));
+    EXPECT_THAT(refusal_of(member, 1, SickLeader{.handovers = wrong}), HasSubstr("handovers"));
+  }
+  Raft raft = member.raft();
+  Output output;
+  EXPECT_FALSE(raft.step(member.now(), ForwardingDelayed{n(2), kTooLong}, output).has_value());
 }
 
 TEST(Input, SnapshotTakenIsAcceptedDuringARestore) {

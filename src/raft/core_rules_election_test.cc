@@ -715,7 +715,7 @@ TEST(ElectionRules, AMemberThatHasJoinedAgainDoesNotCampaignBeforeItHasCaughtUp)
 
 // If the witness were ahead of the other follower, it would refuse to vote for the only member that
 // can replace the leader.
-TEST(ElectionRules, AWitnessReceivesUncommittedEntriesOnlyIfTheOtherVoterIsSilent) {
+TEST(ElectionRules, AWitnessReceivesUncommittedEntriesOnlyIfTheOtherVoterIsLate) {
   Member leader;
   leader.set_witnesses({n(3)});
   leader.campaign();
@@ -733,11 +733,9 @@ TEST(ElectionRules, AWitnessReceivesUncommittedEntriesOnlyIfTheOtherVoterIsSilen
   leader.accept(3, 2);
   leader.propose(2);
   leader.write();
-  while (leader.peer(2).pace == ProgressState::kReplicate) {
-    EXPECT_EQ(leader.peer(3).next, Index{3});
-    leader.beat(3);
-    leader.tick_at_deadline();
-  }
+  leader.pass(plain().election_timeout / 2 - milliseconds{1});
+  EXPECT_EQ(leader.peer(3).next, Index{3});
+  leader.pass(milliseconds{1});
   EXPECT_EQ(leader.peer(3).next, Index{4});
 }
 

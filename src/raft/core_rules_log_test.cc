@@ -115,130 +115,6 @@ TEST(LogRules, EntriesAfterASnapshotAreAcknowledgedOnlyWhenTheyAreDurable) {
   EXPECT_EQ(match_told(member, 3), 3U);
 }
 
-// ---- Hanging disks
-
-// Returns a leader that has just noticed that its write of entry 2 hangs. Entry 3 tests the disks
-// of its peers.
-Member hanging(InitialState restored = fresh()) {
-  Member member = leading(unwatched(), std::move(restored));
-  member.propose();
-  member.pass(unwatched().persist_timeout - milliseconds{1});
-  EXPECT_EQ(member.basic_status().last.index, Index{2});
-  member.pass(milliseconds{1});
-  EXPECT_EQ(member.basic_status().last.index, Index{3});
-  return member;
-}
-
-// Returns the same leader, after member 3 has answered a heartbeat.
-Member hanging_and_connected() {
-  Member member = hanging();
-  member.beat(3);
-  return member;
-}
-
-TEST(LogRules, ALeaderWithAHangingDiskStepsDown) {
-  Member member = hanging_and_connected();
-  member.accept(2, 3);
-  member.accept(3, 3);
-  member.pass(unwatched().heartbeat_interval);
-  EXPECT_TRUE(member.follows());
-  EXPECT_EQ(member.sent<TimeoutNow>(2).size(), 1U);
-}
-
-TEST(LogRules, ALeaderWithAHangingDiskStaysWhileTheOthersNeedItsVote) {
-  Member member = hanging_and_connected();
-  member.accept(2, 3);
-  member.transfer(7, 2);
-  member.pass_unseen(std::chrono::minutes{1});
-  member.beat(3);
-  member.pass(unwatched().heartbeat_interval);
-  EXPECT_TRUE(member.leads());
-  EXPECT_TRUE(member.sent<TimeoutNow>(2).empty());
-  EXPECT_EQ(member.basic_status().last.index, Index{3});
-  member.read(8);
-  member.beat(3);
-  EXPECT_TRUE(member.ready(8, 1));
-  member.accept(3, 3);
-  member.pass(unwatched().heartbeat_interval);
-  EXPECT_TRUE(member.follows());
-}
-
-// Members 2 and 3 may still reach each other, and are then a healthy majority.
-TEST(LogRules, ASilentVoterHelpsToReplaceALeaderWithAHangingDisk) {
-  Member member = hanging_and_connected();
-  member.accept(2, 3);
-  member.pass(4 * unwatched().election_timeout);
-  EXPECT_TRUE(member.leads());  // member 3 may only pause, and its disk may hang, too
-  member.pass(unwatched().election_timeout + unwatched().heartbeat_interval);
-  EXPECT_TRUE(member.follows());
-  EXPECT_EQ(member.sent<TimeoutNow>(2).size(), 1U);
-}
-
-TEST(LogRules, AVoterThatNeedsTheHangingDiskHelpsToReplaceTheLeader) {
-  TestOptions options = unwatched();
-  options.compaction_tail = 0;
-  Member member{options, with_terms({1, 1, 1}, 3)};
-  member.snapshot(2);
-  member.campaign();
-  member.write();
-  member.grant(2);
-  member.write();
-  member.hear(3, member.term(), AppendRejected{Index{3}, Index{}, {TermRun{}}, member.round_to(3)});
-  ASSERT_EQ(member.sent<InstallSnapshot>(3).size(), 1U);
-  member.propose();
-  member.pass(options.persist_timeout);
-  member.beat(3);
-  member.accept(2, member.basic_status().last.index.value());
-  member.pass(options.heartbeat_interval);
-  EXPECT_TRUE(member.follows());
-  EXPECT_EQ(member.sent<TimeoutNow>(2).size(), 1U);
-}
-
-TEST(LogRules, ALeaderStaysIfTheOtherDisksBeginToHangAfterItsOwn) {
-  Member member = leading(unwatched());
-  member.propose();
-  member.accept(2, 2);
-  member.accept(3, 2);
-  member.pass(unwatched().persist_timeout);
-  member.pass(std::chrono::minutes{1});
-  EXPECT_TRUE(member.leads());
-  member.read(8);
-  member.beat(3);
-  EXPECT_TRUE(member.ready(8, 2)) << "the read must include the entry that the peers have stored";
-}
-
-TEST(LogRules, EachHangOfTheDiskTestsTheOtherDisksAgain) {
-  Member member = hanging();
-  member.write();
-  member.accept(2, 3);
-  member.accept(3, 3);
-  member.tick_at_deadline();
-  member.propose(2);
-  member.pass(std::chrono::minutes{1});
-  EXPECT_TRUE(member.leads());
-}
-
-TEST(LogRules, TheOnlyMemberAnswersReadsWhileItsDiskHangs) {
-  Member member = hanging(fresh({1}));
-  EXPECT_EQ(member.wake_at(), member.now() + unwatched().heartbeat_interval);
-  member.pass(std::chrono::minutes{1});
-  member.read(8);
-  EXPECT_TRUE(member.ready(8, 1));
-}
-
-TEST(LogRules, AWitnessHelpsToReplaceALeaderWithAHangingDisk) {
-  Member member = leading(unwatched());
-  member.set_witnesses({n(3)});
-  member.propose();
-  member.accept(2, 2);
-  member.pass(unwatched().persist_timeout);
-  EXPECT_TRUE(member.leads());
-  member.beat(3);
-  member.accept(2, 3);
-  member.pass(unwatched().heartbeat_interval);
-  EXPECT_EQ(member.sent<TimeoutNow>(2).size(), 1U);
-}
-
 // ---- Commit
 
 TEST(LogRules, EntriesOfEarlierTermsAreNotCommittedByCounting) {  // 5.4.2, Figure 8
@@ -311,6 +187,15 @@ TEST(LogRules, APeerThatIsNotNeededForAMajorityWaitsUnlessItHasAWaitingClient) {
   EXPECT_EQ(member.basic_status().committed, Index{3});
   ASSERT_FALSE(member.sent<Heartbeat>(3).empty());
   EXPECT_EQ(member.sent<Heartbeat>(3).back().commit, Index{3});
+}
+
+TEST(LogRules, AWaitingClientGetsTheCommitIndexWhileLaterAppendsAreInFlight) {
+  Member member = leading();
+  member.propose_for(3, 1);
+  member.propose_for(3, 2);
+  member.write();
+  member.accept(3, 2);
+  EXPECT_EQ(member.sent<Heartbeat>(3).at(0).commit, Index{2});
 }
 
 // The leader waits before it repeats the append, but not as long as for a silent peer.

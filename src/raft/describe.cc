@@ -33,8 +33,8 @@ const char* describe(StateChange what) {
       return "became leader";
     case StateChange::kSteppedDownNoQuorum:
       return "stepped down: heard no majority";
-    case StateChange::kSteppedDownSlowDisk:
-      return "stepped down: its disk hangs";
+    case StateChange::kSteppedDownSick:
+      return "stepped down: the others are faster";
     case StateChange::kSteppedDownRemoved:
       return "stepped down: no voter any more";
     case StateChange::kTruncated:
@@ -47,6 +47,10 @@ const char* describe(StateChange what) {
       return "fell asleep";
     case StateChange::kWokeUp:
       return "woke up";
+    case StateChange::kLeaderWasSick:
+      return "the leader was sick";
+    case StateChange::kHandoverDidNotHelp:
+      return "the handover did not help";
   }
   return "unknown";
 }

@@ -50,6 +50,9 @@ template <>
 constexpr TermRule kTermRule<PreVote>{LowerTermAction::kHandle, HigherTermAction::kHandle};
 template <>
 constexpr TermRule kTermRule<Removed>{LowerTermAction::kHandle, HigherTermAction::kHandle};
+// The notice of a sick leader often arrives after the next election has begun.
+template <>
+constexpr TermRule kTermRule<SickLeader>{LowerTermAction::kHandle, HigherTermAction::kAdoptTerm};
 // A member grants a PreVote without adopting its term, so the answer may have a lower term.
 template <>
 constexpr TermRule kTermRule<PreVoteAnswer>{LowerTermAction::kHandle, HigherTermAction::kAdoptTerm};
@@ -196,7 +199,24 @@ struct CallHandler {
   void operator()(Candidate& /*role*/, const ReadIndexRefused& /*m*/) const {}
   void operator()(Leader& /*role*/, const ReadIndexRefused& /*m*/) const {}
 
+  // Speed tests.
+  void operator()(Follower& role, const SpeedTest& m) const { on_speed_test(context, role, m); }
+  void operator()(Candidate& /*role*/, const SpeedTest& /*m*/) const {}
+  void operator()(Leader& /*role*/, const SpeedTest& /*m*/) const {}
+  void operator()(auto& /*role*/, const TestWrite& m) const { on_test_write(context, m); }
+  void operator()(Follower& role, const TestWriteDone& m) const {
+    on_test_write_done(context, role, m);
+  }
+  void operator()(Candidate& /*role*/, const TestWriteDone& /*m*/) const {}
+  void operator()(Leader& /*role*/, const TestWriteDone& /*m*/) const {}
+  void operator()(Follower& /*role*/, const SpeedTestPassed& /*m*/) const {}
+  void operator()(Candidate& /*role*/, const SpeedTestPassed& /*m*/) const {}
+  void operator()(Leader& role, const SpeedTestPassed& m) const {
+    on_speed_test_passed(context, role, m);
+  }
+
   // Notices.
+  void operator()(auto& /*role*/, const SickLeader& m) const { on_sick_leader(context, m); }
   void operator()(auto& /*role*/, const Wake& /*m*/) const {}  // dispatch() has woken the member
   void operator()(auto& /*role*/, const Removed& m) const { on_removed(context, m); }
 };

@@ -55,6 +55,12 @@ std::string_view visit_fields(const SnapshotFailed& e, auto&& show) {
   show("peer", e.peer);
   return "snapshot-failed";
 }
+std::string_view visit_fields(const ForwardingDelayed& e, auto&& show) {
+  show("follower", e.follower);
+  show("delay", e.delay);
+  show("bytes", e.bytes);
+  return "forwarding-delayed";
+}
 std::string_view visit_fields(const Propose& e, auto&& show) {
   show("id", e.id);
   show("bytes", e.payload.size());

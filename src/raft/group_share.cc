@@ -24,6 +24,7 @@ GroupShare::MemoryUse GroupShare::memory_use() const {
 
 void GroupShare::limit_uncommitted(std::uint64_t bytes, std::uint64_t groups) {
   const std::uint64_t limit = core_.options.max_uncommitted_bytes;
+  core_.node_uncommitted_bytes = bytes;
   core_.max_uncommitted_bytes = bytes > limit ? limit / groups : limit;
 }
 

@@ -107,17 +107,17 @@ class Member {
   void grant(std::uint64_t from) { hear(from, term(), VoteAnswer{true}); }
   // Returns the newest round that was sent to the peer.
   [[nodiscard]] Round round_to(std::uint64_t peer) const {
-    Round round;
-    for (const Message& message : all_sent_) {
-      if (message.to == n(peer)) {
-        if (const auto* append = std::get_if<Append>(&message.body)) {
-          round = append->round;
-        } else if (const auto* heartbeat = std::get_if<Heartbeat>(&message.body)) {
-          round = heartbeat->round;
+    for (auto message = all_sent_.rbegin(); message != all_sent_.rend(); ++message) {
+      if (message->to == n(peer)) {
+        if (const auto* append = std::get_if<Append>(&message->body)) {
+          return append->round;
+        }
+        if (const auto* heartbeat = std::get_if<Heartbeat>(&message->body)) {
+          return heartbeat->round;
         }
       }
     }
-    return round;
+    return {};
   }
   void lose_connection(std::uint64_t peer) { take(Unreachable{n(peer)}); }
 
@@ -150,6 +150,12 @@ class Member {
   void campaign() { take(Campaign{}); }
   void propose(std::uint64_t id = 1) {
     take(Propose{RequestId{id}, Bytes::copy_of(std::string_view{"x"})});
+  }
+  void propose_bytes(std::size_t size) {
+    take(Propose{RequestId{1}, Bytes::copy_of(std::string_view{std::string(size, 'x')})});
+  }
+  void report_delay(std::uint64_t follower, Duration delay) {
+    take(ForwardingDelayed{n(follower), delay, 1});
   }
   // Proposes a command for a client that waits at this peer.
   void propose_for(std::uint64_t waiting_peer, std::uint64_t id = 2) {

@@ -56,7 +56,7 @@ void change_membership(Core& core, const ChangeMembership& request, Output& outp
     refuse(core, output, request.id, Refusal::kNotLeader);
     return;
   }
-  if (core.transfer) {
+  if (core.is_transferring()) {
     refuse(core, output, request.id, Refusal::kTransferring);
     return;
   }

@@ -12,6 +12,20 @@ std::string_view message_name(const MessageBody& body) {
   return std::visit([](const auto& message) { return message.kName; }, body);
 }
 
+const char* describe(Symptom symptom) {
+  switch (symptom) {
+    case Symptom::kSlowDisk:
+      return "disk";
+    case Symptom::kSlowReplication:
+      return "replication";
+    case Symptom::kLateTimers:
+      return "cpu";
+    case Symptom::kSlowForwarding:
+      return "forwarding";
+  }
+  return "unknown";
+}
+
 std::string describe(const Message& message) {
   std::string line{message_name(message.body)};
   line += " -> " + text_of(message.to);

@@ -31,7 +31,9 @@ std::string line(MessageBody body) {
 TEST(Message, EachTypeIsARequestAnAnswerOrANotice) {
   const std::set<std::string_view> requests{"pre-vote",  "request-vote",     "append",
                                             "heartbeat", "install-snapshot", "read-index"};
-  const std::set<std::string_view> notices{"timeout-now", "quiesce", "wake", "removed"};
+  const std::set<std::string_view> notices{"timeout-now",     "quiesce",           "wake",
+                                           "removed",         "speed-test",        "test-write",
+                                           "test-write-done", "speed-test-passed", "sick-leader"};
   for (const MessageBody& body : one_of_each()) {
     const MessageClass expected = requests.contains(message_name(body))  ? MessageClass::kRequest
                                   : notices.contains(message_name(body)) ? MessageClass::kNotice

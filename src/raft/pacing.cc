@@ -10,7 +10,9 @@ Index last_for(const Core& core, const Leader& leader, const Progress& peer) {
     return last;
   }
   const auto gets_it = [&](const Progress& other) {
-    const bool keeps_up = other.pace() == ProgressState::kReplicate && other.next() > peer.match();
+    const bool keeps_up = other.pace() == ProgressState::kReplicate &&
+                          other.next() > peer.match() &&
+                          other.oldest_inflight() > core.now - core.options.election_timeout / 2;
     return keeps_up && !core.is_witness(other.id()) ? last : Index{};
   };
   return reached(core, leader, last, gets_it) == last ? core.log.committed() : core.log.stable();
@@ -39,9 +41,8 @@ Instant leader_wake_at(const Core& core, const Leader& leader) {
       at = std::min(at, peer.sent() + core.options.batch_delay);
     }
   }
-  if (const Instant hangs_at = core.persistence.hangs_at(core.options.persist_timeout);
-      hangs_at < at) {
-    at = std::min(at, std::max(hangs_at, leader.next_disk_check));
+  if (leader.health.handover && core.now < leader.health.handover->deadline) {
+    at = std::min(at, leader.health.handover->deadline);
   }
   if (!leader.reads.empty()) {
     at = std::min(at, leader.reads.front().deadline);

@@ -68,16 +68,21 @@ inline bool lacks_commit(const Core& core, const Progress& peer) {
   return peer.idle() && peer.sent_commit() < std::min(peer.match(), core.log.committed());
 }
 
+// A waiting client needs the commit index at once, even while later appends are in flight.
 inline bool should_send_commit(const Core& core, const Progress& peer) {
-  return lacks_commit(core, peer) && (!may_delay(core, peer) || peer.has_waiting_client());
+  if (peer.has_waiting_client() && peer.pace() == ProgressState::kReplicate) {
+    return peer.sent_commit() < std::min(peer.match(), core.log.committed());
+  }
+  return lacks_commit(core, peer) && !may_delay(core, peer);
 }
 
 // Returns the last entry that a peer may receive. A witness never leads, and does not vote for a
 // candidate that lacks one of its entries. If it were ahead of the other followers, the group could
 // not replace the leader. So it receives only committed entries, as long as the other voters form a
-// majority without it. A voter does not count for this majority if it is silent or is behind the
-// witness. Otherwise, the witness receives the entries that are durable on the leader, so that it
-// can still vote for this leader after a crash.
+// majority without it. A voter does not count for this majority if it is silent, is behind the
+// witness, or has let an append wait for half an election timeout. Otherwise, the witness receives
+// the entries that are durable on the leader, so that it can still vote for this leader after a
+// crash.
 [[gnu::cold, gnu::noinline]] Index last_for(const Core& core, const Leader& leader,
                                             const Progress& peer);
 

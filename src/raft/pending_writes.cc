@@ -52,12 +52,15 @@ void PendingWrites::issue(Instant now, const HardState& hard_state, const Log& l
   write.issued = now;
   write.hard_state = hard_state;
   write.installs = install_.has_value();
-  if (records) {
+  if (records || wants_sync_) {
     issue_records(hard_state, persist);
   }
 }
 
 void PendingWrites::issue_records(const HardState& hard_state, Persist& persist) {
+  if (std::exchange(wants_sync_, false)) {
+    persist.hard_state = hard_state;
+  }
   if (std::exchange(hard_state_changed_, false)) {
     persist.hard_state = hard_state;
     hard_state_write_ = last_issued_;

@@ -28,6 +28,12 @@ class PendingWrites {
   // ---- What has changed in memory since the last write was issued
 
   void hard_state_changed() { hard_state_changed_ = true; }
+  // Writes the unchanged hard state again, to test the disk. Returns the number of this write. It
+  // waits for the outstanding writes, so that several requests share it on a slow disk.
+  WriteNumber request_sync() {
+    wants_sync_ = true;
+    return last_issued_.next();
+  }
   void truncated_from(Index first);
   void snapshot_taken(SnapshotMeta meta, Index compact_to);
   // Records a received snapshot, which will replace the log. Until then, no entries are written.
@@ -46,7 +52,7 @@ class PendingWrites {
 
   // Returns whether there are changes other than new entries.
   [[nodiscard]] bool has_pending_records() const {
-    return hard_state_changed_ || install_ || snapshot_;
+    return hard_state_changed_ || install_ || snapshot_ || (wants_sync_ && outstanding_.empty());
   }
   // Returns the last entry that is in an issued write.
   [[nodiscard]] Index written() const { return written_; }
@@ -57,6 +63,7 @@ class PendingWrites {
   };
   // Completes the write with this number, and all earlier ones. Requires: issued(number).
   Completed complete(WriteNumber number, Instant now);
+  [[nodiscard]] WriteNumber last_issued() const { return last_issued_; }
   [[nodiscard]] bool issued(WriteNumber number) const { return number <= last_issued_; }
 
   // ---- The write that a message must wait for
@@ -119,6 +126,7 @@ class PendingWrites {
   // node with a million groups.
   std::uint32_t hang_timeout_ = 0;
   bool hard_state_changed_ = false;
+  bool wants_sync_ = false;
   bool replacing_ = false;
   std::optional<SnapshotMeta> install_;
   std::optional<SnapshotMeta> snapshot_;

@@ -50,6 +50,10 @@ class Progress {
   [[nodiscard]] std::optional<Index> applied() const { return applied_; }
   void set_applied(std::optional<Index> applied) { applied_ = applied; }
   [[nodiscard]] std::size_t inflight() const { return inflight_.size(); }
+  // Returns when the oldest append in flight was sent, or kNever.
+  [[nodiscard]] Instant oldest_inflight() const {
+    return inflight_.empty() ? kNever : inflight_.front().sent;
+  }
   [[nodiscard]] bool idle() const {
     return pace_ == ProgressState::kReplicate && inflight_.empty() && !reading_;
   }
@@ -113,7 +117,7 @@ class Progress {
     if (inflight_.empty()) {
       deadline_ = now + adapted_timeout(timeout);
     }
-    inflight_.push_back({last, bytes, kind});
+    inflight_.push_back({last, bytes, now, kind});
     next_ = last.next();
   }
   [[nodiscard]] Duration answer_time() const { return answer_time_; }
@@ -184,6 +188,7 @@ class Progress {
   struct Flight {
     Index last;
     std::uint64_t bytes = 0;
+    Instant sent;
     SendKind kind = kNewEntries;
   };
 

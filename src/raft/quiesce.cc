@@ -16,7 +16,7 @@ bool all_quiet(const Core& core, const Leader& leader) {
   const bool settled = core.log.committed() == last && core.log.stable() == last &&
                        core.log.applied() == last && core.persistence.outstanding() == 0 &&
                        !core.configuration().joint();
-  if (!settled || core.transfer || !leader.reads.empty()) {
+  if (!settled || core.is_transferring() || !leader.reads.empty()) {
     return false;
   }
   return std::ranges::all_of(leader.peers, [&](const Progress& peer) {
@@ -33,6 +33,7 @@ void quiesce_if_idle(Core& core, Leader& leader, Output& output) {
     return;
   }
   leader.asleep = true;
+  leader.health = {};
   for (Progress& peer : leader.peers) {
     send(core, output, peer.id(), Quiesce{core.log.last()});
     peer.release_memory();

@@ -119,56 +119,6 @@ void check_quorum(Core& core, Leader& leader, Output& output) {
   }
 }
 
-// Returns whether a new entry tests the disk of a peer. Three kinds of peers do not receive it: a
-// silent peer, which the others may still reach; a peer that first needs data from the leader's
-// disk; and a witness (last_for()). A peer counts as silent only after several election timeouts,
-// because a leader that steps down during a short pause of this peer may have no successor.
-bool can_probe(const Core& core, const Progress& peer) {
-  constexpr int kTimeoutsUntilSilent = 5;
-  const bool is_silent =
-      peer.heard() + kTimeoutsUntilSilent * core.options.election_timeout <= core.now;
-  const bool needs_disk =
-      peer.pace() == ProgressState::kSnapshot || peer.next() < core.log.window_first();
-  const bool is_witness = core.is_witness(peer.id()) && peer.pace() == ProgressState::kReplicate;
-  return !is_silent && !needs_disk && !is_witness;
-}
-
-// Returns whether the other voters may elect one of them without the leader's vote. A successor
-// must have stored the entry at `probe`. A voter counts unless it fails to store this entry.
-bool others_can_succeed(const Core& core, const Leader& leader, Index probe) {
-  const auto stored = [&](const Progress& peer) {
-    return can_probe(core, peer) ? peer.match() : probe;
-  };
-  const auto can_lead = [&](const Progress& peer) {
-    return peer.votes() && !core.is_witness(peer.id()) && peer.match() >= probe;
-  };
-  return reached(core, leader, Index{}, stored) >= probe &&
-         std::ranges::any_of(leader.peers, can_lead);
-}
-
-// Steps down if the leader's disk hangs and the disks of the others work, and returns true in this
-// case. An election needs working disks. Without them, the leader stays, because it can still
-// confirm reads. Earlier acknowledgements prove nothing, since the other disks may have begun to
-// hang a moment later. So the leader tests them with a new entry (ADR 33).
-bool check_disk(Core& core, Leader& leader, Output& output) {
-  if (!core.disk_hangs()) {
-    leader.disk_probe = {};
-    return false;
-  }
-  if (leader.disk_probe == Index{}) {
-    leader.disk_probe = core.options.empty_entry
-                            ? append_as_leader(core, leader, EntryKind::kEmpty, {})
-                            : core.log.last().index;
-  }
-  if (!others_can_succeed(core, leader, leader.disk_probe)) {
-    leader.next_disk_check = core.now + core.options.heartbeat_interval;
-    return false;
-  }
-  request_election_by_best_peer(core, leader, output);
-  step_down(core, output, StateChange::kSteppedDownSlowDisk);
-  return true;
-}
-
 // Commits the entries that a majority has on disk, if the last of them is of the current term.
 // Entries of earlier terms are committed together with it (5.3, 5.4.2). The leader counts itself
 // only if it is a voter, and only entries that are durable on its own disk.
@@ -318,9 +268,6 @@ void count_own_copy(Core& core, Leader& leader, Output& output) {
 }
 
 void leader_tick(Core& core, Leader& leader, Output& output) {
-  if (check_disk(core, leader, output)) {
-    return;
-  }
   expire_reads(core, leader, output);
   check_quorum(core, leader, output);
 }

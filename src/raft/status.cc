@@ -66,8 +66,6 @@ struct AddRole {
     into.add(l.round);
     into.add_deadline(l.quorum_deadline, core.now);
     into.add(static_cast<std::uint64_t>(quorum_timeout(core, l).count()));
-    into.add(l.disk_probe);
-    into.add_deadline(std::max(l.next_disk_check, core.now), core.now);
     into.add(l.lease_ended);
     into.add(l.asleep);
     into.add_deadline(
@@ -124,7 +122,10 @@ Status Raft::status() const {
   status.at = basic_status();
   status.configuration = core.configuration();
   status.pending_writes = core.persistence.outstanding();
-  status.transferring = core.transfer.has_value();
+  status.transferring = core.is_transferring();
+  if (core.sick_leader != nullptr) {
+    status.sick_leader = *core.sick_leader;
+  }
   if (const Leader* leader = core.leader()) {
     for (const Progress& peer : leader->peers) {
       status.peers.push_back({peer.id(), peer.pace(), peer.match(), peer.next(), peer.inflight(),

@@ -7,6 +7,8 @@
 
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
+#include "quorate/raft/message.h"
+#include "quorate/time.h"
 #include "quorate/types.h"
 
 namespace quorate::raft {
@@ -18,6 +20,9 @@ std::string text_of(Ordinal<Tag> value) {
   return std::to_string(value.value());
 }
 inline std::string text_of(NodeId id) { return "n" + std::to_string(id.value()); }
+inline std::string text_of(Duration time) { return std::to_string(time.count()) + "us"; }
+inline std::string text_of(const Bytes& bytes) { return std::to_string(bytes.size()); }
+inline std::string text_of(Symptom symptom) { return describe(symptom); }
 inline std::string text_of(const LogPosition& position) { return describe(position); }
 inline std::string text_of(const SnapshotMeta& meta) { return describe(meta); }
 inline std::string text_of(const std::vector<Entry>& entries) {

@@ -2,6 +2,7 @@
 // then requests that the target campaigns. The transfer is done when the target leads. If the
 // target is too slow, the leader ends the transfer and continues to lead.
 #include <algorithm>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -9,6 +10,26 @@
 #include "raft/successor.h"
 
 namespace quorate::raft {
+namespace {
+
+// Returns why the leader has not sent TimeoutNow to the target yet.
+std::string obstacle_of_transfer(Core& core, NodeId target) {
+  const Progress* peer = core.leader() != nullptr ? find_peer(*core.leader(), target) : nullptr;
+  if (peer == nullptr) {
+    return {};
+  }
+  if (core.disk_hangs()) {
+    return "the disk of the leader hangs";
+  }
+  if (peer->heard() + core.options.election_timeout <= core.now) {
+    return "the target does not answer";
+  }
+  return "the target answers, but has stored the log only up to entry " +
+         std::to_string(peer->match().value()) + " of " +
+         std::to_string(core.log.last().index.value());
+}
+
+}  // namespace
 
 void transfer_leadership(Core& core, const TransferLeadership& request, Output& output) {
   Leader* leader = core.leader();
@@ -16,7 +37,7 @@ void transfer_leadership(Core& core, const TransferLeadership& request, Output& 
     refuse(core, output, request.id, Refusal::kNotLeader);
     return;
   }
-  if (core.transfer) {
+  if (core.is_transferring()) {
     refuse(core, output, request.id, Refusal::kTransferring);
     return;
   }
@@ -40,7 +61,7 @@ void transfer_leadership(Core& core, const TransferLeadership& request, Output& 
 
 // Sends TimeoutNow to the target as soon as the target has all entries. The message is sent only
 // once: if it is lost, the transfer ends at its deadline. A leader whose disk hangs cannot vote, so
-// it leaves the decision to check_disk().
+// it leaves the decision to a speed test (sick_leader.h).
 void drive_transfer(Core& core, Leader& leader, Output& output) {
   if (core.transfer->sent) {
     return;
@@ -88,13 +109,14 @@ void end_transfer(Core& core, Refusal why, Output& output) {
   } else if (ended.sent) {
     answer(output, ended.id, TransferUnconfirmed{});
   } else {
-    refuse(core, output, ended.id, why);
+    refuse(core, output, ended.id, why,
+           why == Refusal::kTimedOut ? obstacle_of_transfer(core, ended.target) : "");
   }
 }
 
-// Requests that the best successor campaigns, because this leader cannot continue: its disk
-// hangs, or it was removed. Otherwise the group would have to wait for an election timeout.
-// Priorities do not count here, because the successor gets no time to catch up.
+// Requests that the best successor campaigns, because this leader was removed. Otherwise the group
+// would have to wait for an election timeout. Priorities do not count here, because the successor
+// gets no time to catch up.
 void request_election_by_best_peer(Core& core, Leader& leader, Output& output) {
   std::vector<PossibleSuccessor> peers;
   peers.reserve(leader.peers.size());

@@ -286,8 +286,22 @@ struct CheckBody {
     QUORATE_RETURN_IF_ERROR(m.snapshot.configuration.validate());
     return check_other_leader(core, message);
   }
+  Result<void> operator()(const SpeedTest& m) const { return check_test_bytes(m.bytes); }
+  Result<void> operator()(const SpeedTestPassed& m) const { return check_test_bytes(m.bytes); }
+  Result<void> operator()(const SickLeader& m) const {
+    if (m.handovers == 0 || m.handovers >= kEndOfCounts) {
+      return wrong(message, "handovers: " + number(m.handovers) + " is out of range");
+    }
+    return {};
+  }
   Result<void> operator()(const auto& /*m*/) const { return {}; }
 
+  [[nodiscard]] Result<void> check_test_bytes(std::uint64_t bytes) const {
+    if (bytes < kMinTestBytes || bytes > kMaxTestBytes) {
+      return wrong(message, "bytes: " + number(bytes) + " is out of range");
+    }
+    return {};
+  }
   // Refuses a round that this leader has not begun (rule 5).
   [[nodiscard]] Result<void> check_round(Round round) const {
     const Leader* leader = core.leader();
@@ -356,6 +370,13 @@ Result<void> validate(const Core& /*core*/, const Read& e) {
   return e.kind != ReadKind::kLocal
              ? Result<void>{}
              : invalid("read.kind: must not be kLocal; a local read needs only the state machine");
+}
+
+Result<void> validate(const Core& /*core*/, const ForwardingDelayed& e) {
+  if (e.delay < Duration::zero() || e.delay > std::chrono::hours{24} || e.bytes >= kEndOfCounts) {
+    return invalid("forwarding-delayed: delay must be between 0 and a day, and bytes below 2^62");
+  }
+  return {};
 }
 
 Result<void> validate(const Core& core, const Persisted& e) {

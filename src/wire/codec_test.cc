@@ -64,7 +64,7 @@ TEST(Codec, TheWorkedExampleIsWhatTheDocumentSays) {
 
 // Nodes of different versions must use the same type numbers.
 TEST(Codec, TypeNumbersNeverChange) {
-  std::vector<std::string> numbers(21);
+  std::vector<std::string> numbers(26);
   for (const MessageBody& type : testing::types_of_messages()) {
     const Bytes bytes = bytes_of(message_of(type));
     numbers.at(static_cast<std::size_t>(bytes.span()[1])) = message_name(type);
@@ -89,7 +89,12 @@ TEST(Codec, TypeNumbersNeverChange) {
                                                "read-index-refused",
                                                "quiesce",
                                                "wake",
-                                               "removed"}));
+                                               "removed",
+                                               "speed-test",
+                                               "test-write",
+                                               "test-write-done",
+                                               "speed-test-passed",
+                                               "sick-leader"}));
 }
 
 TEST(Codec, EveryMessageIsDecodedAsItWasEncoded) {
@@ -201,8 +206,8 @@ TEST(Codec, ErrorsNameTheFieldAndTheReason) {
   EXPECT_EQ(error_of(""), "message: truncated");
   EXPECT_EQ(error_of("\x07"sv), "message: version 7; this build reads 1");
   EXPECT_EQ(error_of("\x01\x05"sv), "message.from: truncated");
-  EXPECT_EQ(error_of("\x01\x15\x01\x02\x04"sv),
-            "message: type 21 is unknown; sent by a newer Quorate?");
+  EXPECT_EQ(error_of("\x01\x1a\x01\x02\x04"sv),
+            "message: type 26 is unknown; sent by a newer Quorate?");
   EXPECT_EQ(error_of("\x01\x04\x01\x02\x04\x02"sv),
             "vote-answer.granted: 2 is not a flag (0 or 1)");
   EXPECT_EQ(error_of("\x01\x01\x01\x02\x04\x05\x07"sv), "pre-vote.last.term: truncated");

@@ -21,6 +21,7 @@
 #include "base/result.h"
 #include "base/spare_references.h"
 #include "quorate/raft/bytes.h"
+#include "quorate/time.h"
 #include "quorate/types.h"
 
 namespace quorate::wire {
@@ -109,6 +110,7 @@ class Decoder {
   void read(Identifier<Tag>& value) {
     value = Identifier<Tag>{number()};
   }
+  void read(Duration& time) { time = Duration{static_cast<Duration::rep>(number())}; }
   void read(bool& value);
   void read(std::string_view& value) { value = text(); }
   void read(std::string& value) { value = text(); }

@@ -8,6 +8,7 @@
 // The fields are encoded in this order, without their names:
 //
 //     integer, id, term, index    a varint (base/varint.h); -n is encoded as 2^64 - n
+//     Duration                    its microseconds, as an integer
 //     bool, enum                  one byte
 //     string, Bytes               the size and the bytes
 //     vector                      the number of elements, and the elements
@@ -24,6 +25,7 @@
 #include <vector>
 
 #include "quorate/raft/bytes.h"
+#include "quorate/time.h"
 #include "quorate/types.h"
 #include "wire/writer.h"
 
@@ -52,6 +54,7 @@ class Encoder {
   void write(Identifier<Tag> value) {
     sink_.number(value.value());
   }
+  void write(Duration time) { write(time.count()); }
   void write(std::string_view text) {
     sink_.number(text.size());
     sink_.raw(text);

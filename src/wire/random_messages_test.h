@@ -73,6 +73,11 @@ struct Filler {
   static void fill(Identifier<Tag>& value) {
     value = *made_of_number<Identifier<Tag>>();
   }
+  static void fill(Duration& value) { value = Duration{static_cast<Duration::rep>(*numbers())}; }
+  static void fill(Bytes& value) { value = *payloads(); }
+  static void fill(Symptom& value) {
+    value = *rc::gen::element(Symptom::kSlowDisk, Symptom::kSlowForwarding);
+  }
   static void fill(LogPosition& value) { fill_all(value.index, value.term); }
   static void fill(TermRun& value) { fill_all(value.first, value.term); }
   static void fill(HardState& value) { fill_all(value.term, value.vote); }

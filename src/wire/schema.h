@@ -20,6 +20,9 @@ namespace quorate::raft {
 constexpr std::uint8_t last_of(EntryKind) {
   return static_cast<std::uint8_t>(EntryKind::kConfiguration);
 }
+constexpr std::uint8_t last_of(Symptom) {
+  return static_cast<std::uint8_t>(Symptom::kSlowForwarding);
+}
 }  // namespace quorate::raft
 
 namespace quorate::wire {
@@ -136,6 +139,16 @@ template <>
 inline constexpr std::uint8_t kTypeNumber<Wake> = 19;
 template <>
 inline constexpr std::uint8_t kTypeNumber<Removed> = 20;
+template <>
+inline constexpr std::uint8_t kTypeNumber<SpeedTest> = 21;
+template <>
+inline constexpr std::uint8_t kTypeNumber<TestWrite> = 22;
+template <>
+inline constexpr std::uint8_t kTypeNumber<TestWriteDone> = 23;
+template <>
+inline constexpr std::uint8_t kTypeNumber<SpeedTestPassed> = 24;
+template <>
+inline constexpr std::uint8_t kTypeNumber<SickLeader> = 25;
 
 void layout(auto& io, Is<PreVote> auto& v) {
   io("candidate_term", v.candidate_term);
@@ -196,5 +209,28 @@ void layout(auto& io, Is<ReadIndexRefused> auto& v) { io("tag", v.tag); }
 void layout(auto& io, Is<Quiesce> auto& v) { io("last", v.last); }
 void layout(auto& /*io*/, Is<Wake> auto& /*v*/) {}
 void layout(auto& io, Is<Removed> auto& v) { io("as_of", v.as_of); }
+void layout(auto& io, Is<SpeedTest> auto& v) {
+  io("bytes", v.bytes);
+  io("limit", v.limit);
+}
+void layout(auto& io, Is<TestWrite> auto& v) {
+  io("id", v.id);
+  io("padding", v.padding);
+}
+void layout(auto& io, Is<TestWriteDone> auto& v) {
+  io("id", v.id);
+  io("padding", v.padding);
+}
+void layout(auto& io, Is<SpeedTestPassed> auto& v) {
+  io("bytes", v.bytes);
+  io("slowest", v.slowest);
+  io("round_trip", v.round_trip);
+}
+void layout(auto& io, Is<SickLeader> auto& v) {
+  io("symptom", v.symptom);
+  io("delay", v.delay);
+  io("test_write", v.test_write);
+  io("handovers", v.handovers);
+}
 
 }  // namespace quorate::wire

@@ -33,6 +33,11 @@ def hanging_disks(members):
     return attached(strace("fdatasync,fsync", "delay_enter=600s"), members)
 
 
+def slow_disks(members):
+    """Delays all syncs of these members by 200 ms during a `with` statement."""
+    return attached(strace("fdatasync,fsync", "delay_enter=200ms"), members)
+
+
 def unreadable(files, error="EIO"):
     """Returns a command of strace that fails all reads of these files or folders."""
     return [*strace("read,pread64,preadv2,getdents64", f"error={error}"), *(f"-P{path}" for path in files)]

@@ -1,4 +1,4 @@
-"""Tests hanging disks and early elections. No test measures time: a timeout that must not be needed is very long."""
+"""Tests hanging and slow disks, and early elections. No test measures time: a timeout that must not be needed is very long."""
 
 import json
 import urllib.error
@@ -7,7 +7,7 @@ import urllib.request
 import pytest
 
 from harness import TIMEOUT, background, until
-from harness.disks import hanging_disks
+from harness.disks import hanging_disks, slow_disks
 
 FOREVER = ["--heartbeat-interval=100", "--election-timeout=50000"]
 
@@ -55,6 +55,33 @@ def test_a_user_renews_a_lease_while_all_disks_hang(cluster, names):
             assert member.page("/readyz") == "ok"
     until(lambda: reason_of_health(first) == "", "the member is healthy again")
     renew_everywhere()
+
+
+def test_a_leader_with_a_slow_disk_hands_over_and_all_members_say_why(cluster):
+    members = cluster.start_new("abc")
+    leader = cluster.leader()
+    series = f'quorate_sick_leaders_total{{member="{cluster.id_of(leader)}",symptom="disk"}}'
+    with slow_disks([leader]):
+        until(lambda: leader.put("key", "value") and not leader.is_leader(), "the leader hands over")
+        for member in members:
+            member.wait_for_log("a sick leader hands over")
+            assert "check the disk of that member" in member.log()
+            assert member.metric(series) == 1
+        assert cluster.leader() is not leader
+
+
+def test_a_leader_that_cannot_commit_fails_its_health_check_and_explains_a_failed_move(cluster):
+    cluster.start_new("abc")
+    leader, followers = cluster.leader(), cluster.followers()
+    target = followers[0].status()["header"]["member_id"]
+    with hanging_disks(followers), background(*leader.etcdctl_command("put", "key", "value")):
+        until(lambda: reason_of_health(leader) == "WRITES ARE NOT COMMITTED", "the leader reports its entries")
+        leader.wait_for_log("entries have waited for their commit")
+        assert leader.page("/livez") == leader.page("/readyz") == "ok"
+        assert '"health":"true"' in leader.page("/health?serializable=true")
+        _, answer = leader.try_call("maintenance/transfer-leadership", targetID=target)
+        assert "the target answers, but has stored the log only up to entry" in answer["message"]
+    until(lambda: reason_of_health(leader) == "", "the leader is healthy again")
 
 
 def test_the_only_member_does_not_wait_for_the_election_timeout(cluster):

@@ -243,7 +243,10 @@ function describeReason(reason: string | undefined, previous: string): string {
     ),
     MOVED: say(`An operator moved the leadership from ${previous}.`, `运维人员从 ${previous} 转移了领导权。`),
     NO_QUORUM: say(`No majority answered ${previous}.`, `${previous} 没有得到多数成员的响应。`),
-    SLOW_DISK: say(`The disk of ${previous} was too slow.`, `${previous} 的磁盘太慢。`),
+    SICK: say(
+      `The disk, network or CPU of ${previous} was too slow.`,
+      `${previous} 的磁盘、网络或 CPU 太慢。`,
+    ),
     REMOVED: say(`An operator removed ${previous}.`, `运维人员移除了 ${previous}。`),
   };
   return texts[reason ?? ""] ?? say("No running member knows the reason.", "正在运行的成员都不知道原因。");

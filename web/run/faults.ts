@@ -14,6 +14,27 @@ const FAULTS: Record<string, [string, string]> = {
   "unreliable network": ["The network begins to lose and delay messages.", "网络开始丢失和延迟消息。"],
   "late answers": ["The network begins to delay most answers.", "网络开始延迟大部分应答。"],
   "hanging disk": ["The disk of $A hangs.", "$A 的磁盘卡住了。"],
+  "sick disk": [
+    "From now on, each sync of $A takes 200 ms longer.",
+    "从现在起，$A 的每次同步都多花 200 毫秒。",
+  ],
+  "starved process": [
+    "From now on, $A runs for only a tenth of the time.",
+    "从现在起，$A 只有十分之一的时间在运行。",
+  ],
+  "lossy links": [
+    "From now on, the links of $A lose one packet in five.",
+    "从现在起，$A 的链路丢失五分之一的数据包。",
+  ],
+  "lost large packets": [
+    "From now on, the links of $A lose large packets.",
+    "从现在起，$A 的链路丢失大数据包。",
+  ],
+  "lost large incoming packets": [
+    "From now on, $A receives no large packets.",
+    "从现在起，$A 收不到大数据包。",
+  ],
+  "narrow links": ["From now on, the links of $A carry little data.", "从现在起，$A 的链路带宽很低。"],
   "full disk": ["The disk of $A is full.", "$A 的磁盘满了。"],
   "failed read": ["Reads from the disk of $A fail.", "$A 的磁盘读取失败。"],
   "slow state machine": ["$A executes commands slowly.", "$A 执行命令变慢。"],

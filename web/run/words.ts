@@ -232,12 +232,12 @@ function describeChange(event: RunEvent): Sentence | undefined {
         `${me} gets no answers from a majority, and stops leading.`,
         `${me} 收不到多数节点的应答，不再担任领导者。`,
       );
-    case "stepped down: its disk hangs":
+    case "stepped down: the others are faster":
       return sentence(
         2,
         "checkQuorum",
-        `${me} stops leading, because its disk hangs.`,
-        `${me} 的磁盘卡住了，因此它不再担任领导者。`,
+        `${me} stops leading, because a speed test has shown that the others commit much faster without it.`,
+        `测速表明其他节点不经过 ${me} 时提交快得多，因此它不再担任领导者。`,
       );
     case "stepped down: no voter any more":
       return sentence(
@@ -641,6 +641,35 @@ function describeRareMessage(event: RunEvent): Sentence | undefined {
         "snapshot",
         `${me} learns that ${from} is still saving a snapshot.`,
         `${me} 得知 ${from} 还在保存快照。`,
+      );
+    case "speed-test":
+      return sentence(
+        1,
+        "transfer",
+        `${from} commits slowly, and asks ${me} to test how fast the others are without it.`,
+        `${from} 提交缓慢，请 ${me} 测试其他节点不经过它时有多快。`,
+      );
+    case "test-write":
+    case "test-write-done":
+      return sentence(
+        0,
+        "transfer",
+        `${me} receives a message of a speed test from ${from}.`,
+        `${me} 收到 ${from} 的测速消息。`,
+      );
+    case "speed-test-passed":
+      return sentence(
+        1,
+        "transfer",
+        `${from} reports to ${me} that the others have passed the speed test.`,
+        `${from} 向 ${me} 报告其他节点通过了测速。`,
+      );
+    case "sick-leader":
+      return sentence(
+        1,
+        "transfer",
+        `${me} learns that ${from} has stopped leading, because it was too slow.`,
+        `${me} 得知 ${from} 因为太慢而不再担任领导者。`,
       );
     case "timeout-now":
       return sentence(

@@ -156,7 +156,8 @@ typedef enum quorate_event_kind QUORATE_C_ENUM {
   QUORATE_EVENT_LEADER_READY = 17,       // this node leads, and has applied all earlier entries
   QUORATE_EVENT_MEMBERS = 18,            // the members of the group have changed
   QUORATE_EVENT_QUIESCENT = 19,          // the group is idle, and sends no heartbeats
-  QUORATE_EVENT_AWAKE = 20               // the group is no longer quiescent
+  QUORATE_EVENT_AWAKE = 20,              // the group is no longer quiescent
+  QUORATE_EVENT_SICK_LEADER = 21         // `node` has handed over, because the others are faster
 } quorate_event_kind;
 
 // Reports what happens inside a node, for logs, metrics and alerts.
@@ -224,6 +225,9 @@ typedef struct quorate_node_config {
   const char* initial_snapshot;
   uint64_t cache_bytes;  // default: 32 MiB; the memory for the newest entries of all groups
   uint64_t log_bytes;    // default: 256 MiB or more; the disk space for the log of all groups
+  // By default, a leader hands over if the others would commit much faster without it. With 1, it
+  // does so only if it commits nothing at all.
+  uint64_t keep_slow_leader;
 } quorate_node_config;
 
 // Sets `version` and `size`, and all other fields to 0. Programs call quorate_node_config_init()

@@ -28,6 +28,11 @@
 //     18 quiesce              last
 //     19 wake                 -
 //     20 removed              as_of (index, term)
+//     21 speed-test           bytes limit (microseconds, like all times)
+//     22 test-write           id padding (size, bytes)
+//     23 test-write-done      id padding
+//     24 speed-test-passed    bytes slowest round_trip
+//     25 sick-leader          symptom (one byte) delay test_write handovers
 //
 //     entry = kind term index size payload checksum
 //

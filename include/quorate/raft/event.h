@@ -14,6 +14,7 @@
 #include "quorate/raft/message.h"
 #include "quorate/raft/types.h"
 #include "quorate/result.h"
+#include "quorate/time.h"
 
 namespace quorate::raft {
 
@@ -34,6 +35,15 @@ struct Unreachable {
 // The files of a snapshot did not reach the peer.
 struct SnapshotFailed {
   NodeId peer;
+};
+// For programs that forward commands to the leader: the commands of this follower have been on
+// their way for `delay`, and have not arrived. The program repeats the event while they wait.
+// Without it, a leader that only fails to receive commands seems idle, and stays
+// (Options::persist_timeout).
+struct ForwardingDelayed {
+  NodeId follower;
+  Duration delay{0};
+  std::uint64_t bytes = 0;  // the size of the commands
 };
 
 // ---- Requests. Each gets exactly one Answer with its id.
@@ -102,9 +112,10 @@ struct Campaign {};
 struct Stop {};
 
 // Everything that can happen to a member. Raft::step() takes one event at a time.
-using Event = std::variant<Tick, Received, Unreachable, SnapshotFailed, Propose, ChangeMembership,
-                           TransferLeadership, Read, Persisted, Applied, EntriesLoaded,
-                           SnapshotTaken, WakeUp, CommittedElsewhere, Campaign, Stop>;
+using Event =
+    std::variant<Tick, Received, Unreachable, SnapshotFailed, ForwardingDelayed, Propose,
+                 ChangeMembership, TransferLeadership, Read, Persisted, Applied, EntriesLoaded,
+                 SnapshotTaken, WakeUp, CommittedElsewhere, Campaign, Stop>;
 
 QUORATE_API std::string describe(const Event& event);
 

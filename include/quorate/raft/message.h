@@ -14,9 +14,11 @@
 #include <vector>
 
 #include "quorate/export.h"
+#include "quorate/raft/bytes.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
 #include "quorate/raft/types.h"
+#include "quorate/time.h"
 
 namespace quorate::raft {
 
@@ -286,12 +288,98 @@ struct Removed {
   friend bool operator==(const Removed&, const Removed&) = default;
 };
 
+// Requests that a follower tests how fast the group could commit without its leader, whose commands
+// are delayed (Options::persist_timeout). The follower reports only a test that has passed.
+struct SpeedTest {
+  static constexpr std::string_view kName = "speed-test";
+  static constexpr MessageClass kClass = MessageClass::kNotice;
+  std::uint64_t bytes = 0;  // the size of the largest TestWrite
+  Duration limit{0};        // the test fails if a write takes longer
+  void fields(auto&& show) const {
+    show("bytes", bytes);
+    show("limit", limit);
+  }
+  friend bool operator==(const SpeedTest&, const SpeedTest&) = default;
+};
+
+// One write of a speed test, which the program should send over the same connection as an Append.
+// The receiver syncs its disk, and sends TestWriteDone, unless it refuses entries now. Without
+// padding, the message only measures a round trip, and needs no sync.
+struct TestWrite {
+  static constexpr std::string_view kName = "test-write";
+  static constexpr MessageClass kClass = MessageClass::kNotice;
+  std::uint64_t id = 0;
+  Bytes padding;
+  void fields(auto&& show) const {
+    show("id", id);
+    show("padding", padding);
+  }
+  friend bool operator==(const TestWrite&, const TestWrite&) = default;
+};
+
+// Confirms the TestWrite with this id. If the write had padding, so has this message, because a
+// leader must also be able to receive commands.
+struct TestWriteDone {
+  static constexpr std::string_view kName = "test-write-done";
+  static constexpr MessageClass kClass = MessageClass::kNotice;
+  std::uint64_t id = 0;
+  Bytes padding = {};
+  void fields(auto&& show) const {
+    show("id", id);
+    show("padding", padding);
+  }
+  friend bool operator==(const TestWriteDone&, const TestWriteDone&) = default;
+};
+
+// Reports to the leader that all writes of a speed test were fast enough.
+struct SpeedTestPassed {
+  static constexpr std::string_view kName = "speed-test-passed";
+  static constexpr MessageClass kClass = MessageClass::kNotice;
+  std::uint64_t bytes = 0;  // the size of the largest write
+  Duration slowest{0};      // the time of the slowest write
+  Duration round_trip{0};   // the shortest round trip between the sender and the leader
+  void fields(auto&& show) const {
+    show("bytes", bytes);
+    show("slowest", slowest);
+    show("round_trip", round_trip);
+  }
+  friend bool operator==(const SpeedTestPassed&, const SpeedTestPassed&) = default;
+};
+
+// What the commands of a sick leader have waited for.
+enum class Symptom : std::uint8_t {
+  kSlowDisk,         // the leader's own disk
+  kSlowReplication,  // the acknowledgements of the followers
+  kLateTimers,       // the leader's process, which did not run in time
+  kSlowForwarding,   // the link from a follower that has forwarded them
+};
+// Returns `disk`, `replication`, `cpu` or `forwarding`.
+QUORATE_API const char* describe(Symptom symptom);
+
+// Notifies the members that the leader steps down, because the others are faster without it.
+struct SickLeader {
+  static constexpr std::string_view kName = "sick-leader";
+  static constexpr MessageClass kClass = MessageClass::kNotice;
+  Symptom symptom = Symptom::kSlowDisk;
+  Duration delay{0};            // how long commands have waited
+  Duration test_write{0};       // the slowest write of the speed test
+  std::uint64_t handovers = 1;  // the number of such handovers lately, including this one
+  void fields(auto&& show) const {
+    show("symptom", symptom);
+    show("delay", delay);
+    show("test_write", test_write);
+    show("handovers", handovers);
+  }
+  friend bool operator==(const SickLeader&, const SickLeader&) = default;
+};
+
 // The content of a message.
 using MessageBody =
     std::variant<PreVote, PreVoteAnswer, RequestVote, VoteAnswer, Append, AppendAccepted,
                  AppendRejected, Heartbeat, HeartbeatAnswer, InstallSnapshot, SnapshotAccepted,
                  StaleTerm, TryLater, TimeoutNow, ReadIndex, ReadIndexAnswer, ReadIndexRefused,
-                 Quiesce, Wake, Removed>;
+                 Quiesce, Wake, Removed, SpeedTest, TestWrite, TestWriteDone, SpeedTestPassed,
+                 SickLeader>;
 
 // A message between two members.
 struct Message {

@@ -34,10 +34,17 @@ struct QUORATE_API Options {
   // the peer's last answer time if that is longer. Snapshots may take `snapshot_timeout`.
   Duration resend_timeout = std::chrono::milliseconds{250};
   Duration snapshot_timeout = std::chrono::seconds{60};
-  // A leader steps down if a write to its disk takes longer than this time, and the other voters
-  // can succeed it. On a slow disk, the leader waits longer: four times as long as the slowest
-  // recent write took, but at most eight seconds.
+  // A sick leader hands over if its commands were delayed for this time, and a speed test shows
+  // that the others commit much faster without it. The cause may be its disk, its links or its CPU.
+  // A member also does not campaign while a write to its disk takes longer than this time, or than
+  // four times its slowest recent write, up to eight seconds.
   Duration persist_timeout = std::chrono::seconds{1};
+  // If this is false, a sick leader hands over only if it commits nothing at all.
+  bool slow_leader_handover = true;
+  // After the handover of a sick leader, a node ignores priorities for this time, which doubles
+  // with each further one. From the fourth on, a leader that is only slow waits as long, too. A
+  // handover that did not help counts as the fourth.
+  Duration handover_backoff = std::chrono::seconds{75};
   // After a message to a peer, the leader may wait for this time, so that the next message contains
   // more entries. It delays only
   //   - a few entries, while an earlier append is not acknowledged or the state machine is busy,

@@ -98,13 +98,15 @@ enum class StateChange : std::uint8_t {
   kBecameCandidate,      // starts an election
   kBecameLeader,         // won an election
   kSteppedDownNoQuorum,  // a majority did not answer (Options::check_quorum)
-  kSteppedDownSlowDisk,  // a write took longer than Options::persist_timeout
+  kSteppedDownSick,      // the others are faster without this leader (Status::sick_leader)
   kSteppedDownRemoved,   // the committed configuration does not have the leader as a voter
   kTruncated,            // uncommitted entries were replaced
   kSnapshotInstalled,    // a snapshot from the leader replaced the log
   kRemoved,              // this member is no longer in the group, and may be deleted
   kBecameQuiescent,      // the group is idle (Options::quiesce_after)
   kWokeUp,               // the group is no longer quiescent
+  kLeaderWasSick,        // another member has stepped down as sick (Status::sick_leader)
+  kHandoverDidNotHelp,   // this leader is as slow as the sick one before it, and stays
 };
 QUORATE_API const char* describe(StateChange what);
 

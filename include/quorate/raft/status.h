@@ -10,6 +10,8 @@
 #include "quorate/export.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
+#include "quorate/raft/message.h"
+#include "quorate/time.h"
 #include "quorate/types.h"
 
 namespace quorate::raft {
@@ -57,6 +59,15 @@ struct PeerStatus {
   std::optional<Index> applied = Index{};  // see Raft::set_applied_by()
 };
 
+// The last leader that has stepped down because it was sick.
+struct SickLeaderRecord {
+  NodeId leader;
+  Term term;
+  SickLeader notice;
+  Instant at;                  // when this member has learned of it
+  Instant backoff_until = {};  // see Options::handover_backoff
+};
+
 // The whole state of a member.
 struct Status {
   BasicStatus at;
@@ -66,6 +77,7 @@ struct Status {
   std::size_t pending_writes = 0;  // writes that are not durable yet
   std::uint64_t uncommitted_bytes = 0;
   bool transferring = false;
+  std::optional<SickLeaderRecord> sick_leader;
 };
 
 // Returns, for example, `n1 leader t4 log=3..9 commit=7 applied=7`.

@@ -92,6 +92,9 @@ class Run {
     if (report_.wrong.empty() && setup_.priorities) {
       expect_preferred_leader();
     }
+    if (report_.wrong.empty() && setup_.sick_phase) {
+      make_members_sick();
+    }
     if (report_.wrong.empty() && setup_.faults) {
       lose_leader();
     }
@@ -355,6 +358,7 @@ class Run {
             .extension =
                 setup_.long_faults ? fault_extension(recovery_time_, setup_.length) : Duration{0},
             .clock_jumps = !setup_.core.lease_reads,  // lease reads are not safe if clocks jump
+            .sickness = setup_.sickness,
             .only = setup_.only_faults,
             .trace = setup_.trace,
             .traces_json = setup_.trace_format == TraceFormat::kJson};
@@ -364,9 +368,7 @@ class Run {
     const bool may_lack_data = damages_data() || setup_.witness;
     membership_.add_to(faults_, setup_, may_lack_data ? NodeId{damaged() + 1} : kNoNode);
     faults_.add("leadership transfer", 1, [this](Faults::Fault& fault) {
-      const NodeId target{fault.random.below(setup_.nodes) + 1};
-      for_each_node(
-          [target](Runtime& node) { node.transfer(kGroup, target, [](const Outcome&) {}); });
+      transfer_to(NodeId{fault.random.below(setup_.nodes) + 1});
       pipelining_.send_at_all_nodes();
     });
     state_machines_.add_to(faults_, world_);
@@ -374,8 +376,7 @@ class Run {
       if (!setup_.two_voters) {  // only a leader can repair some of this damage
         disks_.add_log_corruption_to(faults_, setup_.segment_bytes);
       }
-      faults_.add("corrupt recent log entry", 4,
-                  [this](Faults::Fault& fault) { corrupt_recent_entry(fault); });
+      disks_.add_recent_corruption_to(faults_, [this] { transfer_to(NodeId{damaged() + 1}); });
     }
     if (setup_.disk_faults) {
       disks_.add_failures_to(faults_);
@@ -386,25 +387,9 @@ class Run {
     }
   }
 
-  // Corrupts one of the last entries of a node. Before this, the node becomes the leader, and some
-  // of its links fail. So other members may lack the entry, and they answer at different times
-  // during the repair. More crashes of the node can interrupt the repair.
-  void corrupt_recent_entry(Faults::Fault& fault) {
-    for_each_node([this](Runtime& node) {
-      node.transfer(kGroup, NodeId{damaged() + 1}, [](const Outcome&) {});
-    });
-    const Duration cut = fault.random.between(Duration{10'000}, Duration{100'000});
-    const Duration crash = cut + fault.random.between(Duration{10'000}, Duration{400'000});
-    world_.after(cut, [this, length = fault.length, random = fault.random] {
-      faults_.cut_some_links(machine(damaged()), 2 * length, random);
-    });
-    world_.after(crash, [this, random = fault.random]() mutable {
-      if (world_.now() < requests_end_) {
-        machine(damaged()).crash(Survival::kAny);
-        disks_.corrupt_recent_entry(random);
-        faults_.crash_again(machine(damaged()), random.between(1, 4), random);
-      }
-    });
+  void transfer_to(NodeId target) {
+    for_each_node(
+        [target](Runtime& node) { node.transfer(kGroup, target, [](const Outcome&) {}); });
   }
 
   // Passes a request to all running nodes. Only the leader accepts it.
@@ -453,8 +438,9 @@ class Run {
   }
 
   // Returns a command with a new value, for a key that the clients do not use.
-  [[nodiscard]] Bytes last_write() const {
-    return Registers::command(sim::Act::kPut, "last", std::to_string(micros(world_.now())));
+  [[nodiscard]] Bytes last_write(std::size_t padding = 0) const {
+    return Registers::command(sim::Act::kPut, "last",
+                              std::to_string(micros(world_.now())) + std::string(padding, '.'));
   }
   struct LastWrite {
     bool done = false;            // a command has been applied
@@ -650,6 +636,20 @@ class Run {
     }
     state_machines_.set_hanging(preferred.value() - 1, false);
     world_.run_for(std::chrono::seconds{1});
+  }
+
+  void make_members_sick() {
+    const std::optional<Status> status = wait_for_membership();
+    const auto write = [this](Machine& machine, std::size_t bytes, const Done& done) {
+      propose_to(setup_, *node(machine.index()), last_write(bytes), RequestRoute::kThroughLeader,
+                 done);
+    };
+    if (status && status->configuration.voters.size() == setup_.nodes) {
+      Machine* witness = setup_.witness ? &machine(damaged()) : nullptr;
+      SickMembers{world_, {machines_, witness, [this] { return leader(); }, write}, report_}.check(
+          *setup_.sick_phase);
+      converge();
+    }
   }
 
   // Kills the leader or cuts its links, unless the group needs it for a majority. The other nodes

@@ -11,6 +11,7 @@
 
 #include "env/sim/delays.h"
 #include "env/sim/faults.h"
+#include "lab/sim/runtime/sick_members.h"
 #include "raft/trace.h"
 #include "runtime/runtime.h"
 
@@ -28,6 +29,10 @@ struct ClusterSetup {
   bool faults = true;
   // Some faults outlast the time limit of LivenessCheck.
   bool long_faults = false;
+  // One member has this sickness while the faults happen.
+  Sickness sickness = Sickness::kNone;
+  // After the faults, members become sick (sick_members.h). Requires: fast disks and links.
+  std::optional<SickPhase> sick_phase = {};
   // The state machine writes its state to a file, which is older than the log after a restart.
   bool durable_machine = false;
   // Clients use sessions, and repeat each command until they receive the result (session_client.h).

@@ -25,8 +25,9 @@ class ClusterObserver final : public RuntimeObserver {
   ClusterObserver(const ClusterSetup& setup, const World* world,
                   std::map<std::string, std::size_t>& counts)
       : setup_(setup), world_(world), counts_(counts) {
-    for (const char* name : {"election", "snapshot installed", "quiescent group", "repaired log",
-                             "refused request", "rejected command", "unknown outcome"}) {
+    for (const char* name :
+         {"election", "snapshot installed", "quiescent group", "repaired log", "refused request",
+          "rejected command", "unknown outcome", "sick leader"}) {
       counts_[name] = 0;
     }
   }
@@ -47,6 +48,7 @@ class ClusterObserver final : public RuntimeObserver {
       bug("a member has needed a snapshot, although the log has room: " + describe(at));
     }
     counts_["snapshot installed"] += what == StateChange::kSnapshotInstalled ? 1 : 0;
+    counts_["sick leader"] += what == StateChange::kSteppedDownSick ? 1 : 0;
     counts_["quiescent group"] += what == StateChange::kBecameQuiescent ? 1 : 0;
   }
   void note(const std::string& text) override {

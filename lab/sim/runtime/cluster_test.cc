@@ -276,6 +276,7 @@ TEST(Cluster, ALeaderThatStaysAlthoughItHearsNoMajorityIsFound) {
   for (std::uint64_t seed = 1; seed <= 100 && wrong.empty(); ++seed) {
     ClusterSetup setup = setup_with_long_faults(seed);
     setup.core.check_quorum = false;
+    setup.core.persist_timeout = std::chrono::hours{1};  // or it would hand over as a sick leader
     wrong = run_cluster(setup).wrong;
   }
   EXPECT_NE(wrong.find("although a majority is healthy"), std::string::npos) << wrong;

@@ -55,6 +55,27 @@ void DiskFaults::add_log_corruption_to(Faults& faults, std::uint32_t segment_byt
   });
 }
 
+// Some links of the node fail before the corruption. So other members may lack the entry, and they
+// answer at different times during the repair. More crashes of the node can interrupt the repair.
+void DiskFaults::add_recent_corruption_to(Faults& faults,
+                                          const std::function<void()>& make_leader) {
+  faults.add("corrupt recent log entry", 4, [this, &faults, make_leader](Faults::Fault& fault) {
+    make_leader();
+    const Duration cut = fault.random.between(Duration{10'000}, Duration{100'000});
+    const Duration crash = cut + fault.random.between(Duration{10'000}, Duration{400'000});
+    world_.after(cut, [this, &faults, length = fault.length, random = fault.random] {
+      faults.cut_some_links(damaged(), 2 * length, random);
+    });
+    world_.after(crash, [this, &faults, random = fault.random]() mutable {
+      if (!faults.is_stopped()) {
+        damaged().crash(Survival::kAny);
+        corrupt_recent_entry(random);
+        faults.crash_again(damaged(), random.between(1, 4), random);
+      }
+    });
+  });
+}
+
 void DiskFaults::add_lost_data_to(Faults& faults) {
   faults.add("misdirected write", 3, [this](Faults::Fault& fault) { misdirect(fault); });
   faults.add("corrupt snapshot", 3, [this](Faults::Fault& fault) { corrupt_a_snapshot(fault); });

@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <vector>
 
 #include "env/sim/faults.h"
@@ -18,12 +19,15 @@ class DiskFaults {
   // `damaged` is the index of the only machine whose data is damaged.
   DiskFaults(World& world, std::size_t damaged) : world_(world), damaged_(damaged) {}
 
-  // The next three functions add kinds of faults to `faults`, which injects them at random times.
+  // The next four functions add kinds of faults to `faults`, which injects them at random times.
 
   // Adds failed reads and writes, full disks and slow disks.
   void add_failures_to(Faults& faults);
   // Adds flipped bits in the log, which the node must always repair.
   void add_log_corruption_to(Faults& faults, std::uint32_t segment_bytes);
+  // Adds the corruption of one of the last entries, after `make_leader` has requested that the
+  // damaged node leads.
+  void add_recent_corruption_to(Faults& faults, const std::function<void()>& make_leader);
   // Adds misdirected writes and corrupt snapshots, after which the node may refuse to start.
   void add_lost_data_to(Faults& faults);
 

@@ -5,6 +5,24 @@
 #include "lab/sim/runtime/cluster.h"
 
 namespace quorate::simenv {
+namespace {
+
+// Makes a member sick either during the other faults, or after them.
+void draw_sickness(ClusterSetup& setup, Random& random) {
+  const Sickness sickness = kSicknesses.at(random.below(kSicknesses.size()));
+  if (random.one_in(2)) {
+    setup.sickness = sickness;
+    return;
+  }
+  // A damaged node may stay down, and with the short backoff, a priority would undo the handover.
+  if (!setup.disk_faults && !setup.corrupt_one_log && !setup.priorities) {
+    const auto victim =
+        random.one_in(3) ? SickPhase::Victim::kFollower : SickPhase::Victim::kLeader;
+    setup.sick_phase = {sickness, victim, time_to_hand_over(sickness)};
+  }
+}
+
+}  // namespace
 
 void draw_budgets(ClusterSetup& setup, Random& random) {
   setup.segment_bytes = 16U << 10U;
@@ -79,6 +97,10 @@ ClusterSetup draw_cluster(std::uint64_t seed, bool needs_disk_faults) {
   }
   setup.pipelining = !random.one_in(4);
   setup.max_batch_commands = random.between(1, 5);
+  setup.core.handover_backoff = std::chrono::milliseconds{100};  // ends within a run
+  if (is_fast && random.one_in(4)) {
+    draw_sickness(setup, random);
+  }
   return setup;
 }
 

@@ -230,6 +230,7 @@ class StoreRun {
     setup.extension =
         setup_.long_faults ? simenv::fault_extension(recovery_time_, setup_.length) : Duration{0};
     setup.clock_jumps = false;  // a lease can tolerate clocks that drift, but not clocks that jump
+    setup.sickness = setup_.sickness;
     setup.only = setup_.only_faults;
     setup.trace = setup_.trace;
     setup.traces_json = setup_.trace_format == TraceFormat::kJson;

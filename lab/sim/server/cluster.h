@@ -32,6 +32,8 @@ struct StoreSetup {
   bool faults = true;
   // Some faults outlast the time limit of LivenessCheck.
   bool long_faults = false;
+  // One member has this sickness while the faults happen.
+  simenv::Sickness sickness = simenv::Sickness::kNone;
   // Disks fail, fill up and are slow, and bits in the log of one member are flipped.
   bool disk_faults = false;
   bool uses_tls = false;  // between the members

@@ -153,8 +153,8 @@ std::string reason_text(LeaderChange::Reason reason, const std::string& previous
       return fmt::format("An operator moved the leadership from {}.", previous);
     case LeaderChange::NO_QUORUM:
       return fmt::format("No majority answered {}.", previous);
-    case LeaderChange::SLOW_DISK:
-      return fmt::format("The disk of {} was too slow.", previous);
+    case LeaderChange::SICK:
+      return fmt::format("The disk, network or CPU of {} was too slow.", previous);
     case LeaderChange::REMOVED:
       return fmt::format("An operator removed {}.", previous);
     default:

@@ -169,7 +169,8 @@ void SimulatedDisk::wait(Call call, std::uint64_t bytes) {
   const auto moved = call == Call::kWrite || behavior_.bytes_per_us == 0
                          ? Duration{0}
                          : Duration{static_cast<Duration::rep>(bytes / behavior_.bytes_per_us)};
-  const Duration drawn = (latency.draw(latencies_) + moved) * behavior_.slowness;
+  const Duration drawn = (latency.draw(latencies_) + moved) * behavior_.slowness +
+                         (syncs ? behavior_.sync_delay : Duration{0});
   if (host_ != nullptr) {
     host_->busy(drawn);
   }

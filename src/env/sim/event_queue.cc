@@ -6,10 +6,26 @@
 #include "base/assert.h"
 
 namespace quorate::simenv {
+namespace {
+
+class Scheduled final : public EventHandler {
+ public:
+  explicit Scheduled(std::function<void()> what) : what_(std::move(what)) {}
+  void on_event(std::uint32_t /*what*/) override { what_(); }
+
+ private:
+  std::function<void()> what_;
+};
+
+}  // namespace
 
 void EventQueue::schedule(Instant at, std::shared_ptr<EventHandler> target, std::uint32_t what) {
   queue_.push_back(Event{std::max(at, now_), ++order_, std::move(target), what});
   std::push_heap(queue_.begin(), queue_.end(), LaterFirst{});
+}
+
+void EventQueue::schedule(Instant at, std::function<void()> what) {
+  schedule(at, std::make_shared<Scheduled>(std::move(what)), 0);
 }
 
 bool EventQueue::step(Instant until) {

@@ -41,6 +41,7 @@ class EventQueue {
 
   [[nodiscard]] Instant now() const { return now_; }
   void schedule(Instant at, std::shared_ptr<EventHandler> target, std::uint32_t what);
+  void schedule(Instant at, std::function<void()> what);
   // Handles the next event if it is due until `until`, and returns true. Otherwise, advances the
   // time to `until`, and returns false.
   bool step(Instant until);

@@ -116,6 +116,9 @@ void Faults::schedule(std::uint64_t number) {
     if (stopped_) {
       return;
     }
+    if (fault.number == 1) {
+      sicken_leader();
+    }
     if (!setup_.only || std::ranges::count(*setup_.only, fault.number) > 0) {
       strike(fault);
     }
@@ -151,17 +154,35 @@ void Faults::strike(Fault fault) {
   const Kind& kind = draw_kind(fault.random);
   const std::uint64_t earlier_link_faults = link_faults_;
   kind.strike(fault);
-  if (!fault.happened) {
+  if (fault.happened) {
+    record(fault, kind.name, /*is_traced=*/link_faults_ != earlier_link_faults);
+  }
+}
+
+void Faults::sicken_leader() {
+  if (setup_.sickness == Sickness::kNone ||
+      (setup_.only && std::ranges::count(*setup_.only, 0) == 0)) {
     return;
   }
-  ++counts_[kind.name];
-  events_.push_back({fault.number, world_.now(), kind.name + " (" + fault.victim->name() + ")"});
+  Machine* victim = cluster_.leader() != nullptr ? cluster_.leader() : cluster_.machines().front();
+  victim->set_sickness(setup_.sickness);
+  ends_.emplace(++next_end_, [victim] { victim->set_sickness(Sickness::kNone); });
+  record({.victim = victim}, describe(setup_.sickness), /*is_traced=*/false);
+}
+
+// Counts and traces a fault. If `is_traced` is set, a JSON trace has its links already.
+void Faults::record(const Fault& fault, const std::string& kind, bool is_traced) {
+  ++counts_[kind];
+  events_.push_back({fault.number, world_.now(), kind + " (" + fault.victim->name() + ")"});
   if (setup_.trace && !setup_.traces_json) {
     setup_.trace("fault " + std::to_string(fault.number) + " " +
                  with_time(world_.now(), events_.back().what));
-  } else if (setup_.trace && link_faults_ == earlier_link_faults) {
-    TraceRecord record{world_.now(), "fault", kind.name};
-    record.with("node", fault.victim->index() + 1).with("until", world_.now() + fault.length);
+  } else if (setup_.trace && !is_traced) {
+    TraceRecord record{world_.now(), "fault", kind};
+    record.with("node", fault.victim->index() + 1);
+    if (fault.length > Duration{0}) {
+      record.with("until", world_.now() + fault.length);
+    }
     setup_.trace(record.with("number", fault.number).text());
   }
 }

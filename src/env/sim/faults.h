@@ -34,6 +34,8 @@ class Faults {
     // 0 disables long faults.
     Duration extension{0};
     bool clock_jumps = true;
+    // The leader has this sickness from the first fault on, until stop(). This is fault 0.
+    Sickness sickness = Sickness::kNone;
     std::optional<std::vector<std::uint64_t>> only = {};  // if set, only these faults happen
     std::function<void(const std::string&)> trace = {};   // receives a line for each fault
     bool traces_json = false;                             // the lines are TraceRecords
@@ -65,6 +67,7 @@ class Faults {
   void start();
   // Ends all active faults, and begins no new ones.
   void stop();
+  [[nodiscard]] bool is_stopped() const { return stopped_; }
   // Crashes and restarts the machine this many times, up to 700 ms apart.
   void crash_again(Machine& machine, std::uint64_t times, Random random);
   // Cuts the links between this machine and some of the others, each for its own time.
@@ -91,6 +94,8 @@ class Faults {
   [[nodiscard]] bool is_long(std::uint64_t number) const;
   void schedule(std::uint64_t number);
   void strike(Fault fault);
+  void record(const Fault& fault, const std::string& kind, bool is_traced);
+  void sicken_leader();
   bool crash(Machine& machine, Duration length);
   [[nodiscard]] std::vector<Link> links(const std::function<bool(const Link&)>& chosen) const;
   void cut(const std::vector<Link>& links, Duration length);

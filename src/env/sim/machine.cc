@@ -218,12 +218,40 @@ void Machine::hang_disk(bool hung) {
   }
 }
 
+void Machine::set_sickness(Sickness sickness) {
+  if (std::exchange(sickness_, sickness) == sickness) {
+    return;
+  }
+  ++sicknesses_;
+  disk_.behavior().sync_delay = sickness == Sickness::kSlowDisk ? kSickSync : Duration{0};
+  network_.mended();
+  if (is_starving_ || sickness == Sickness::kStarved) {
+    starve(sicknesses_);
+  }
+}
+
+// Begins or ends a pause, and schedules the next call, unless the sickness has changed since then.
+void Machine::starve(std::uint64_t sickness_number) {
+  if (sickness_number != sicknesses_) {
+    return;
+  }
+  is_starving_ = !is_starving_;
+  if (!is_starving_) {
+    release(held_);
+  }
+  if (sickness_ == Sickness::kStarved) {
+    const Duration longest = is_starving_ ? kStarvedPause : kStarvedRun;
+    event_queue_.schedule(event_queue_.now() + random_.between(longest * 9 / 10, longest),
+                          [this, sickness_number] { starve(sickness_number); });
+  }
+}
+
 bool Machine::postpones(SimulatedThread& thread, std::uint32_t what, bool file_call) {
   if (file_call && disk_hung_) {
     disk_held_.emplace_back(thread.shared_from_this(), what);
     return true;
   }
-  if (paused_) {
+  if (paused_ || is_starving_) {
     held_.emplace_back(thread.shared_from_this(), what);
     return true;
   }

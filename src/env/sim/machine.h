@@ -21,6 +21,7 @@
 #include "env/sim/clock.h"
 #include "env/sim/disk.h"
 #include "env/sim/event_queue.h"
+#include "env/sim/sickness.h"
 #include "env/sim/simulated_actor.h"
 
 namespace quorate::simenv {
@@ -76,10 +77,13 @@ class Machine final : public DiskHost {
   [[nodiscard]] bool paused() const { return paused_; }
   // Returns whether the process has started completely and is not stopping.
   [[nodiscard]] bool up() const { return state_ == State::kUp; }
-  // Returns whether the process is up and not paused, and no fault affects its disk.
+  // Returns whether the process is up and neither paused nor sick, and no fault affects its disk.
   [[nodiscard]] bool is_healthy() const {
-    return up() && !paused_ && !disk_hung_ && !disk_.has_faults();
+    return up() && !paused_ && !disk_hung_ && !disk_.has_faults() && sickness_ == Sickness::kNone;
   }
+  // Makes the machine sick, or cures it. A sickness outlasts restarts.
+  void set_sickness(Sickness sickness);
+  [[nodiscard]] Sickness sickness() const { return sickness_; }
   // Returns whether there is no process.
   [[nodiscard]] bool down() const { return state_ == State::kDown; }
   // Returns whether the machine has power. Without power, it does not answer connection attempts.
@@ -134,6 +138,7 @@ class Machine final : public DiskHost {
   void die(bool power_loss, Survival survival);
   void clean_up(bool power_loss, Survival survival);
   void release(Held& held);
+  void starve(std::uint64_t sickness_number);
   void clock_changed();
 
   EventQueue& event_queue_;
@@ -150,6 +155,9 @@ class Machine final : public DiskHost {
   bool powered_ = false;
   bool paused_ = false;
   bool disk_hung_ = false;
+  bool is_starving_ = false;  // Sickness::kStarved keeps the process from running now
+  Sickness sickness_ = Sickness::kNone;
+  std::uint64_t sicknesses_ = 0;  // how often `sickness_` has changed
   std::uint64_t life_ = 1;
   std::optional<PowerCut> last_cut_;
   Held held_;       // events that wait until the machine continues

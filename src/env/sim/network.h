@@ -99,11 +99,11 @@ class Network {
   Instant arrival(const Machine& from, const Machine& to, std::size_t bytes);
   // Registers a stream with data for a cut link. mended() calls try_again() of this stream.
   void wait_for_link(std::shared_ptr<StreamEnd> end) { stalled_.push_back(std::move(end)); }
+  // Calls try_again() of the streams that wait for a link.
+  void mended();
 
  private:
   std::vector<std::shared_ptr<StreamEnd>> ends();
-  // Calls try_again() of the streams that wait for a link.
-  void mended();
 
   EventQueue& event_queue_;
   Random random_;

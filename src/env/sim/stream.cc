@@ -24,6 +24,19 @@ StreamEnd::StreamEnd(Network& network, std::shared_ptr<SimulatedActor> actor, st
 bool StreamEnd::reaches() const { return !drops_data_ && network_.open(machine(), *other_); }
 bool StreamEnd::is_reached() const { return !drops_data_ && network_.open(*other_, machine()); }
 
+bool StreamEnd::suffers_from(Sickness sickness) const {
+  return other_ != &machine() &&
+         (machine().sickness() == sickness || other_->sickness() == sickness);
+}
+
+bool StreamEnd::is_first_piece_blocked() const {
+  const bool loses_large_packets =
+      suffers_from(Sickness::kLosesLargePackets) ||
+      (other_ != &machine() && other_->sickness() == Sickness::kReceivesNoLargePackets);
+  return !reaches() ||
+         (loses_large_packets && !wire_.empty() && wire_.front().bytes.size() > kPacketBytes);
+}
+
 void StreamEnd::on_event(std::uint32_t what) {
   switch (static_cast<What>(what)) {
     case kConnect:
@@ -281,9 +294,30 @@ StreamEnd::Piece StreamEnd::cut_piece(std::size_t max_bytes) {
   return piece;
 }
 
+// Returns the delay of the packet that is lost most often. TCP's timeout doubles each time.
+Duration StreamEnd::draw_retransmissions(std::size_t bytes) {
+  Duration longest{0};
+  for (std::size_t packet = 0; packet <= bytes / kPacketBytes; ++packet) {
+    Duration delay{0};
+    while (network_.random().one_in(5)) {
+      delay = 2 * delay + kRetry;
+    }
+    longest = std::max(longest, delay);
+  }
+  return longest;
+}
+
 void StreamEnd::put_on_the_wire(Piece piece) {
-  in_system_ += piece.bytes.size();
-  last_arrival_ = std::max(last_arrival_, network_.arrival(machine(), *other_, piece.bytes.size()));
+  const std::size_t bytes = piece.bytes.size();
+  in_system_ += bytes;
+  Instant arrival = network_.arrival(machine(), *other_, bytes);
+  if (suffers_from(Sickness::kLosesPackets)) {
+    arrival += draw_retransmissions(bytes);
+  }
+  last_arrival_ = std::max(last_arrival_, arrival);
+  if (suffers_from(Sickness::kNarrowLink)) {
+    last_arrival_ += static_cast<Duration::rep>(bytes) * kNarrowByteTime;
+  }
   wire_.push_back(std::move(piece));
   event_queue().schedule(last_arrival_, shared_from_this(), kArrive);
 }
@@ -293,7 +327,7 @@ void StreamEnd::arrive() {
     wire_.clear();
     return;
   }
-  if (stalled_ > 0 || !reaches()) {
+  if (stalled_ > 0 || is_first_piece_blocked()) {
     if (stalled_++ == 0) {
       network_.wait_for_link(shared_from_this());
     }
@@ -313,7 +347,7 @@ void StreamEnd::arrive() {
 }
 
 bool StreamEnd::try_again() {
-  if (!drops_data_ && !reaches()) {
+  if (!drops_data_ && is_first_piece_blocked()) {
     return false;
   }
   last_arrival_ =

@@ -11,6 +11,7 @@
 #include "env/actor.h"
 #include "env/sim/event_queue.h"
 #include "env/sim/network.h"
+#include "env/sim/sickness.h"
 #include "env/sim/simulated_actor.h"
 #include "quorate/raft/bytes.h"
 
@@ -77,6 +78,10 @@ class StreamEnd final : public EventHandler,
   // Return whether data from this side can reach the peer, and data from the peer this side.
   [[nodiscard]] bool reaches() const;
   [[nodiscard]] bool is_reached() const;
+  // Returns whether one of the two machines has this sickness.
+  [[nodiscard]] bool suffers_from(Sickness sickness) const;
+  [[nodiscard]] bool is_first_piece_blocked() const;
+  Duration draw_retransmissions(std::size_t bytes);
   void at_turn_end();
   void try_to_connect();
   void create_peer(const std::shared_ptr<Port>& port);

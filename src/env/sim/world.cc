@@ -11,15 +11,6 @@ namespace {
 
 constexpr std::uint64_t kHour = 3'600'000'000U;
 
-class Scheduled final : public EventHandler {
- public:
-  explicit Scheduled(std::function<void()> what) : what_(std::move(what)) {}
-  void on_event(std::uint32_t /*what*/) override { what_(); }
-
- private:
-  std::function<void()> what_;
-};
-
 }  // namespace
 
 World::World(std::uint64_t seed)
@@ -62,7 +53,7 @@ bool World::run_until(const std::function<bool()>& condition, Duration limit) {
 }
 
 void World::at(Instant when, std::function<void()> what) {
-  event_queue_.schedule(when, std::make_shared<Scheduled>(std::move(what)), 0);
+  event_queue_.schedule(when, std::move(what));
 }
 
 void World::start_after(Duration time, Machine& machine) {
@@ -77,6 +68,7 @@ void World::heal() {
   network_.heal();
   for (const auto& machine : machines_) {
     machine->hang_disk(false);
+    machine->set_sickness(Sickness::kNone);
     machine->resume();
     if (machine->down()) {
       machine->start();

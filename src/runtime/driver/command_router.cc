@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "base/assert.h"
+#include "raft/sick_leader.h"
 #include "wire/decoder.h"
 #include "wire/encoder.h"
 
@@ -178,7 +179,7 @@ bool CommandRouter::forward_first(Queue& queue, NodeId leader, Term term) {
   const CommandBatch& batch = queue.waiting.front();
   const BatchKey& key = batch.key();
   const std::span<const Bytes> commands = batch.commands();
-  const std::uint64_t id = ++last_id_;
+  const std::uint64_t id = forwarder_.next_number();
   const bool is_sent = forwarder_.send_commands(
       leader,
       {0,
@@ -192,9 +193,11 @@ bool CommandRouter::forward_first(Queue& queue, NodeId leader, Term term) {
       [this, group = key.group, id](const Outcome& outcome) { on_response(group, id, outcome); });
   if (!is_sent) {
     queue.paused_in = term;
+    queue.unsent_since = std::min(queue.unsent_since, turn_.now);
     return false;
   }
-  queue.sent.push_back({take_waiting(queue, batch.size()), term, id});
+  queue.unsent_since = kNever;
+  queue.sent.push_back({take_waiting(queue, batch.size()), term, id, turn_.now});
   queue.leader = leader;
   queue.term = term;
   return true;
@@ -282,6 +285,9 @@ void CommandRouter::on_connection_lost(NodeId peer) {
   for (auto& [group, queue] : queues_) {
     if (queue.leader == peer) {
       queue.responses_until = Instant::min();
+      for (SentBatch& sent : queue.sent) {
+        sent.sent_at = kNever;
+      }
       check_now();
     }
   }
@@ -292,6 +298,7 @@ void CommandRouter::on_connection_lost(NodeId peer) {
 // A leader with a full disk appends the commands, too, because the other members can commit them.
 void CommandRouter::on_forwarded_commands(NodeId from, ForwardedCommands& message) {
   const GroupId group = message.group;
+  last_received_[from] = message.number;
   if (auto refusal = gate_.rejection_for(group)) {
     respond(from, message.number, std::move(*refusal));
     return;
@@ -299,6 +306,18 @@ void CommandRouter::on_forwarded_commands(NodeId from, ForwardedCommands& messag
   queues_[group].received.push_back(
       {from, std::move(message), context_.env.now() + kResponseLifetime});
   groups_.schedule(*groups_.find(group));
+}
+
+// If the commands have arrived, only the response is late, and their sender may be the sick member.
+// A member begins its numbers at random after each start, so only nearby numbers are comparable.
+void CommandRouter::on_delayed_commands(NodeId from, const DelayedCommands& message) {
+  const auto last = last_received_.find(from);
+  const bool have_arrived =
+      last != last_received_.end() && last->second - message.number < UINT32_MAX;
+  if (!have_arrived && !gate_.rejection_for(message.group)) {
+    groups_.add_event(*groups_.find(message.group),
+                      raft::ForwardingDelayed{from, message.delay, message.bytes});
+  }
 }
 
 void CommandRouter::append_received(Replica& replica, Queue& queue) {
@@ -347,6 +366,9 @@ void CommandRouter::check_queues() {
     for (; rejection && !queue.received.empty(); queue.received.pop_front()) {
       respond(queue.received.front().from, queue.received.front().message.number, *rejection);
     }
+    if (!rejection && queue.next_report <= turn_.now) {
+      report_delay(*groups_.find(group), queue);
+    }
     queue.paused_in = {};
     if (!rejection && !(queue.waiting.empty() && queue.received.empty())) {
       groups_.schedule(*groups_.find(group));
@@ -355,6 +377,28 @@ void CommandRouter::check_queues() {
   std::erase_if(queues_, [](const auto& each) { return each.second.empty(); });
   if (!queues_.empty()) {
     check_soon();
+  }
+}
+
+// Tells the leader how long the forwarded commands have waited, because it cannot see commands that
+// do not reach it. The report is small, and takes another connection than the commands. It has the
+// size of the commands of all groups, which share that connection.
+void CommandRouter::report_delay(const Replica& replica, Queue& queue) {
+  const BasicStatus at = replica.raft().basic_status();
+  if (queue.paused_in != at.term || queue.waiting.empty()) {
+    queue.unsent_since = kNever;
+  }
+  const auto sent = std::ranges::find_if(queue.sent, [&](const SentBatch& each) {
+    return each.term == at.term && each.sent_at != kNever;
+  });
+  const Instant oldest = sent != queue.sent.end() ? sent->sent_at : queue.unsent_since;
+  const std::uint64_t number = sent != queue.sent.end() ? sent->id : forwarder_.next_number();
+  const Duration tolerated = raft::tolerated_delay(replica.raft().options().heartbeat_interval);
+  if (at.leader != kNoNode && oldest < turn_.now - tolerated) {
+    queue.next_report = turn_.now + tolerated;
+    context_.peers.send(at.leader, Channel::kControl,
+                        encode(DelayedCommands{replica.id(), number, turn_.now - oldest,
+                                               context_.inbox.command_bytes()}));
   }
 }
 

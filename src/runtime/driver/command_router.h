@@ -41,6 +41,8 @@ class CommandRouter {
   // These functions queue the commands of this node and of another member, or refuse them.
   void on_commands(CommandBatch& batch);
   void on_forwarded_commands(NodeId from, ForwardedCommands& message);
+  // Tells the core that the commands of another member do not reach this leader.
+  void on_delayed_commands(NodeId from, const DelayedCommands& message);
   // Appends or forwards the queued commands of a group, as far as possible. Requires: called within
   // Replica::turn().
   void submit(Replica& replica);
@@ -55,7 +57,8 @@ class CommandRouter {
   struct SentBatch {
     CommandBatch batch;
     Term term;
-    std::uint64_t id = 0;
+    std::uint64_t id = 0;  // ForwardedCommands::number
+    Instant sent_at;       // kNever if the connection has broken since then
   };
   struct ReceivedBatch {
     NodeId from;
@@ -75,6 +78,8 @@ class CommandRouter {
     Instant responses_until;  // how long the leader of a later term waits for its responses
     Term refused_in;          // the leader of this term appends no more commands
     Term paused_in;           // the leader of this term is not tried again before the next check
+    Instant unsent_since = kNever;  // since when the connection to the leader has taken no batch
+    Instant next_report = Instant::min();  // see report_delay()
   };
 
   [[nodiscard]] std::optional<Outcome> rejection_for(const BatchKey& key) const;
@@ -88,6 +93,7 @@ class CommandRouter {
   void take_back(Queue& queue, std::list<SentBatch>::iterator refused_batch);
   void await_forwarded(CommandBatch batch, const Outcome& response);
 
+  void report_delay(const Replica& replica, Queue& queue);
   CommandBatch take_waiting(Queue& queue, std::size_t count);
   void end_waiting(CommandBatch& batch, const Outcome& outcome);
   void drop_abandoned(CommandBatch& batch);
@@ -102,7 +108,8 @@ class CommandRouter {
 
   std::map<GroupId, Queue> queues_;
   std::size_t waiting_ = 0;  // the number of commands in Queue::waiting, in all groups
-  std::uint64_t last_id_ = 0;
+  std::map<NodeId, std::uint64_t>
+      last_received_;  // the last ForwardedCommands::number of each peer
   Instant next_check_ = kNever;
 };
 

@@ -169,7 +169,20 @@ TEST_F(CommandRouterTest, NewCommandsWaitForTheResponsesOfAnOldLeaderThatIsAlive
   EXPECT_THAT(answers_, ElementsAre(Pair('d', "refused: not leader, n3 leads")));
 }
 
-TEST_F(CommandRouterTest, AFailoverDoesNotWaitForTheOldLeaderWhoseRefusalIsThenFinal) {
+TEST_F(CommandRouterTest, ANewLeaderWaitsOnlyBrieflyForTheOldOneWhoseRefusalIsThenFinal) {
+  propose("a");
+  forwarded();
+  hear_leader(kAnother, 2);
+  env_.pass(Options{}.election_timeout);
+  hear_leader(kAnother, 2);
+  propose("b");
+  EXPECT_THAT(forwarded(), ElementsAre("n3 t2 b"));
+  pass_back(kOther, "a");
+  EXPECT_THAT(forwarded(), IsEmpty());
+  EXPECT_THAT(answers_, ElementsAre(Pair('a', StartsWith("refused: not leader"))));
+}
+
+TEST_F(CommandRouterTest, AFailoverEndsTheCommandsOfTheSilentLeader) {
   pass(Options{}.election_timeout - 1ms);
   propose("a");
   forwarded();
@@ -177,9 +190,34 @@ TEST_F(CommandRouterTest, AFailoverDoesNotWaitForTheOldLeaderWhoseRefusalIsThenF
   hear_leader(kAnother, 2);
   propose("b");
   EXPECT_THAT(forwarded(), ElementsAre("n3 t2 b"));
-  pass_back(kOther, "a");
-  EXPECT_THAT(forwarded(), IsEmpty());
-  EXPECT_THAT(answers_, ElementsAre(Pair('a', StartsWith("refused: not leader"))));
+  EXPECT_THAT(answers_, ElementsAre(Pair('a', StartsWith("unknown"))));
+}
+
+TEST_F(CommandRouterTest, TheLeaderIsToldOfCommandsThatWaitUnlessTheyAreLost) {
+  // Lets the leader send heartbeats for 100 ms, and returns the reported delay, or 0.
+  const auto reported = [this] {
+    network_.sent.clear();
+    for (int i = 0; i < 4; ++i) {
+      hear_leader(kOther, 1);
+      pass(std::chrono::milliseconds{25});
+    }
+    for (const FakePeers::Frame& frame : network_.sent) {
+      if (const auto* report = std::get_if<DelayedCommands>(&frame.message)) {
+        EXPECT_EQ(frame.channel, Channel::kControl);
+        return report->delay;
+      }
+    }
+    return Duration{0};
+  };
+  hear_leader(kOther, 1);
+  propose("a");
+  EXPECT_EQ(reported(), std::chrono::milliseconds{100});
+  driver_->on_messages_lost(kOther);
+  EXPECT_EQ(reported(), Duration{0});
+  // With TLS, a link that loses large packets cannot even complete the handshake.
+  network_.is_log_connected = false;
+  propose("b");
+  EXPECT_EQ(reported(), std::chrono::milliseconds{100});
 }
 
 TEST_F(CommandRouterTest, AMemberThatCampaignsDoesNotBeginTheWaitForTheOldLeaderAnew) {
@@ -301,6 +339,26 @@ TEST_F(LeadingRouterTest, ALeaderRespondsInTheTurnInWhichItAppends) {
   receive_commands(2, 3);
   EXPECT_THAT(responses(), ElementsAre("done at 2/2"));
   EXPECT_EQ(status().last.index, Index{4});
+}
+
+TEST_F(LeadingRouterTest, ALeaderIgnoresTheDelayOfCommandsThatHaveArrived) {
+  receive_commands(2, 1);
+  const auto requests_test = [this](std::uint64_t number) {
+    network_.sent.clear();
+    persist();
+    hear(kAnother, 2, AppendAccepted{status().last.index, Round{1}});
+    for (Duration delay = 100ms; delay < 1s; delay += 100ms) {
+      env_.pass(100ms);
+      hear(kAnother, 2, HeartbeatAnswer{Round{1}});
+      receive(kOther, encode(DelayedCommands{kOne, number, delay}));
+    }
+    return std::ranges::any_of(network_.sent, [](const FakePeers::Frame& frame) {
+      const auto* sent = std::get_if<GroupMessage>(&frame.message);
+      return sent != nullptr && std::holds_alternative<SpeedTest>(sent->message.body);
+    });
+  };
+  EXPECT_FALSE(requests_test(42));
+  EXPECT_TRUE(requests_test(43));
 }
 
 TEST_F(LeadingRouterTest, ALeaderRefusesCommandsThatWereSentInAnEarlierTerm) {

@@ -31,7 +31,7 @@ struct FakePeers final : DriverPeers {
     PeerMessage message;
   };
   bool send(NodeId to, Channel channel, FrameBody body) override {
-    if (!is_connected) {
+    if (!is_connected || (channel == Channel::kLog && !is_log_connected)) {
       return false;
     }
     std::vector<PeerMessage> messages;
@@ -50,6 +50,7 @@ struct FakePeers final : DriverPeers {
   }
 
   bool is_connected = true;
+  bool is_log_connected = true;
   std::vector<Frame> sent;
   std::vector<NodeId> retired;
 };

@@ -123,8 +123,15 @@ void RaftDriver::run_scheduled_replicas() {
     const Index before = replica.configuration_index();
     const bool poisoned = replica.poisoned();
     const NodeId leader = replica.leader();
+    const Instant heard = replica.heard_from_leader();
     replica.turn(turn_, [this, &replica] { commands_.submit(replica); });
     if (replica.leader() != leader) {
+      // The member that begins an election may have missed one more heartbeat than this one.
+      const Options& options = replica.raft().options();
+      if (leader != context_.self &&
+          heard + options.election_timeout - options.heartbeat_interval <= turn_.now) {
+        forwarder_.on_leader_silent(replica.id(), leader);
+      }
       forwarder_.on_leader_change(replica.id(), replica.leader());
       retries_.expedite();
     }
@@ -250,6 +257,7 @@ void RaftDriver::received(NodeId from, const Bytes& body) {
                    [&](LeaderLogEnd& it) { repairs_.on_leader_log_end(it); },
                    [&](VersionReport& it) { peers_.on_version_report(from, it); },
                    [&](ForwardedCommands& it) { commands_.on_forwarded_commands(from, it); },
+                   [&](DelayedCommands& it) { commands_.on_delayed_commands(from, it); },
                    [&](PeerRequest& it) { forwarder_.on_peer_request(from, it); },
                    [&](PeerResponse& it) { forwarder_.on_peer_response(from, it); }},
         received);
@@ -289,9 +297,23 @@ void RaftDriver::on_group_message(NodeId from, GroupMessage& received) {
     context_.workers.interrupt_transfers(from);
   }
   if (!state_.is_stopped()) {
+    if (std::holds_alternative<raft::SpeedTestPassed>(received.message.body)) {
+      share_test_result(*replica, received.message);
+    }
     replica->set_applied_by(from, received.sender.applied);
     replica->add_event(Received{std::move(received.message)}, {}, std::move(received.entries));
     groups_.schedule(*replica);
+  }
+}
+
+// Passes the result of a speed test to the other groups that have requested the same test.
+void RaftDriver::share_test_result(const Replica& tested, Message result) {
+  for (const GroupId group :
+       turn_.speed_tests.take_groups(result.from, tested.raft().configuration())) {
+    if (Replica* replica = groups_.find(group); replica != nullptr && replica != &tested) {
+      result.term = replica->raft().basic_status().term;
+      groups_.add_event(*replica, Received{result});
+    }
   }
 }
 

@@ -98,6 +98,7 @@ class RaftDriver final : public PeerTransportEvents {
   void on_machine_failed(MachineFailed& failed);
 
   void on_group_message(NodeId from, GroupMessage& received);
+  void share_test_result(const Replica& tested, Message result);
   void on_snapshot_offer(NodeId from, SnapshotOffer& offer);
   void on_snapshot_piece_request(NodeId from, SnapshotPieceRequest& request);
   void on_snapshot_piece(NodeId from, SnapshotPiece& piece);

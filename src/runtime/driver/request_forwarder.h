@@ -41,9 +41,12 @@ class RequestForwarder {
   // Sends commands once. `done` receives the response, or the reason why there is none. If the
   // connection cannot take the commands now, returns false, and does not call `done`.
   bool send_commands(NodeId leader, ForwardedCommands message, Instant deadline, Done done);
+  // Returns the number that the next request will have.
+  [[nodiscard]] std::uint64_t next_number() const { return sent_.next_number(); }
   void on_peer_response(NodeId from, PeerResponse& response);
   // SentRequests describes these functions.
   void on_leader_change(GroupId group, NodeId leader) { sent_.on_leader_change(group, leader); }
+  void on_leader_silent(GroupId group, NodeId leader) { sent_.on_leader_silent(group, leader); }
   void expire(Instant now) { sent_.expire(now); }
   [[nodiscard]] Instant deadline() const { return sent_.deadline(); }
 

@@ -129,6 +129,12 @@ static void layout(auto& io, Is<ForwardedCommands> auto& v) {
     }
   }
 }
+static void layout(auto& io, Is<DelayedCommands> auto& v) {
+  io("group", v.group);
+  io("number", v.number);
+  io("delay", v.delay);
+  io("bytes", v.bytes);
+}
 static void layout(auto& io, Is<VersionReport::OfGroup> auto& v) {
   io("group", v.group);
   io("version", v.version);
@@ -151,6 +157,13 @@ constexpr std::size_t kMaxCopiedEntries = 4096;
 bool has_entries(const Message& message) {
   const auto* append = std::get_if<Append>(&message.body);
   return append != nullptr && !append->entries.empty();
+}
+
+bool has_padding(const Message& message) {
+  const auto* write = std::get_if<TestWrite>(&message.body);
+  const auto* done = std::get_if<TestWriteDone>(&message.body);
+  return (write != nullptr && !write->padding.empty()) ||
+         (done != nullptr && !done->padding.empty());
 }
 
 // Copies the encoded message, and makes the payloads of its entries point into the copy.
@@ -280,11 +293,11 @@ std::vector<Bytes> FrameBodyBuilder::take() {
 
 // Sends all appends on the channel of the log. On another channel, an append without entries could
 // overtake earlier entries. The peer would then reject it, and the leader would send the entries
-// again.
+// again. The padding of a speed test takes the same way as the entries for which it stands.
 void Outbox::add(GroupId group, const Message& message, const Bytes& entries,
                  const SenderState& sender) {
   PeerOutbox& peer = outbox_of(message.to);
-  if (!std::holds_alternative<Append>(message.body)) {
+  if (!std::holds_alternative<Append>(message.body) && !has_padding(message)) {
     peer.control.add(group, message, entries, sender);
     return;
   }

@@ -129,6 +129,13 @@ struct ForwardedCommands {
   std::vector<Bytes> commands;    // at least one
   bool keeps_order = true;        // RuntimeOptions::keeps_command_order of the sender
 };
+// Tells a leader that forwarded commands still wait for its response (raft::ForwardingDelayed).
+struct DelayedCommands {
+  GroupId group;
+  std::uint64_t number = 0;  // of the oldest ForwardedCommands, which may not even be sent yet
+  Duration delay{0};
+  std::uint64_t bytes = 0;
+};
 struct PeerResponse {
   std::uint64_t number = 0;
   Outcome outcome;
@@ -154,10 +161,10 @@ struct GroupMessage {
   SenderState sender = {};
 };
 // The type number of a message in a frame is its index in this variant plus 1.
-using PeerMessage =
-    std::variant<GroupMessage, SnapshotOffer, SnapshotPieceRequest, SnapshotPiece, SnapshotGone,
-                 LostEntryRequest, EntryFound, EntryMissing, SnapshotOfferRequest, PeerRequest,
-                 LogEndRequest, LeaderLogEnd, PeerResponse, VersionReport, ForwardedCommands>;
+using PeerMessage = std::variant<GroupMessage, SnapshotOffer, SnapshotPieceRequest, SnapshotPiece,
+                                 SnapshotGone, LostEntryRequest, EntryFound, EntryMissing,
+                                 SnapshotOfferRequest, PeerRequest, LogEndRequest, LeaderLogEnd,
+                                 PeerResponse, VersionReport, ForwardedCommands, DelayedCommands>;
 
 // Collects messages of many groups for one frame.
 class FrameBodyBuilder {

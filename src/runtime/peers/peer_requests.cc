@@ -39,21 +39,33 @@ void SentRequests::end_all(const Outcome& outcome, Matches matches) {
 
 void SentRequests::on_connection_lost(NodeId to) {
   for (auto& [number, sent] : requests_) {
-    sent.was_disconnected = sent.was_disconnected || sent.to == to;
+    sent.has_lost_contact |= sent.to == to;
   }
   end_all(refused(Refusal::kNotReady, "the connection was lost"),
           [to](const SentRequest& sent) { return sent.repeatable && sent.to == to; });
+  end_requests_to_failed_leaders();
+}
+
+void SentRequests::on_leader_silent(GroupId group, NodeId leader) {
+  for (auto& [number, sent] : requests_) {
+    sent.has_lost_contact |= sent.group == group && sent.to == leader;
+  }
 }
 
 void SentRequests::on_leader_change(GroupId group, NodeId leader) {
+  for (auto& [number, sent] : requests_) {
+    if (sent.group == group && leader != kNoNode) {
+      sent.is_leader_replaced = sent.to != leader;
+    }
+  }
   end_all(refused(Refusal::kNotReady, "the group has another leader"),
           [group](const SentRequest& sent) { return sent.repeatable && sent.group == group; });
-  if (leader != kNoNode) {
-    end_all(unknown("the request was sent to a leader that has failed before it responded"),
-            [group, leader](const SentRequest& sent) {
-              return sent.was_disconnected && sent.group == group && sent.to != leader;
-            });
-  }
+  end_requests_to_failed_leaders();
+}
+
+void SentRequests::end_requests_to_failed_leaders() {
+  end_all(unknown("the request was sent to a leader that has failed before it responded"),
+          [](const SentRequest& sent) { return sent.has_lost_contact && sent.is_leader_replaced; });
 }
 
 void SentRequests::expire(Instant now) {

@@ -169,10 +169,12 @@ class SentRequests {
   // These functions end repeatable requests as refused: those to the node `to`, or those to the
   // leader of `group`. If a request was meant for a leader, the Raft driver then sends it again.
   //
-  // Other requests keep waiting, because the response may still arrive. But if a leader is first
-  // disconnected and then replaced, it has probably failed, and their outcome is unknown.
+  // Other requests keep waiting, because a leader that hands over still responds. But a leader that
+  // is both replaced and out of contact has probably failed, so their outcome is then unknown. The
+  // contact is lost if the connection breaks, or if the leader is silent until an election.
   void on_connection_lost(NodeId to);
   void on_leader_change(GroupId group, NodeId leader);
+  void on_leader_silent(GroupId group, NodeId leader);
   // Ends all requests whose deadline has passed.
   void expire(Instant now);
   // Returns the time by which expire() must be called.
@@ -185,11 +187,13 @@ class SentRequests {
     Instant deadline;
     bool repeatable = false;
     Done done;
-    bool was_disconnected = false;
+    bool has_lost_contact = false;
+    bool is_leader_replaced = false;
   };
   // Removes the requests that match, and then calls their callbacks.
   template <class Matches>
   void end_all(const Outcome& outcome, Matches matches);
+  void end_requests_to_failed_leaders();
 
   std::uint64_t last_;
   std::map<std::uint64_t, SentRequest> requests_;

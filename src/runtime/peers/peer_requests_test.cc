@@ -63,5 +63,23 @@ TEST_F(SentRequestsTest, ARequestEndsWhenItsDisconnectedLeaderIsReplaced) {
   EXPECT_THAT(fates_, ElementsAre(Fate::kUnknown));
 }
 
+TEST_F(SentRequestsTest, ARequestEndsWhenItsSilentLeaderIsReplaced) {
+  add(NodeId{2}, false, GroupId{1});
+  sent_.on_leader_silent(GroupId{1}, NodeId{2});
+  sent_.on_leader_change(GroupId{1}, kNoNode);
+  EXPECT_THAT(fates_, IsEmpty());
+  sent_.on_leader_change(GroupId{1}, NodeId{3});
+  EXPECT_THAT(fates_, ElementsAre(Fate::kUnknown));
+}
+
+TEST_F(SentRequestsTest, ARequestToALeaderThatHasHandedOverWaitsWhileItsConnectionLasts) {
+  add(NodeId{2}, false, GroupId{1});
+  add(NodeId{2}, false);
+  sent_.on_leader_change(GroupId{1}, NodeId{3});
+  EXPECT_THAT(fates_, IsEmpty());
+  sent_.on_connection_lost(NodeId{2});
+  EXPECT_THAT(fates_, ElementsAre(Fate::kUnknown));
+}
+
 }  // namespace
 }  // namespace quorate

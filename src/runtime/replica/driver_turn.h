@@ -13,6 +13,7 @@
 #include "quorate/raft/codec.h"
 #include "quorate/raft/output.h"
 #include "runtime/peers/peer_messages.h"
+#include "runtime/replica/shared_speed_tests.h"
 #include "runtime/workers/actor_tasks.h"
 #include "wal/wal.h"
 
@@ -124,6 +125,7 @@ struct DriverTurn {
   Output output;           // reused for each group
   EncodedEntries encoded;  // reused for each group
   Outbox outbox;
+  SharedSpeedTests speed_tests;  // lasts longer than a turn
   std::vector<wal::GroupWrite> writes;
   std::vector<RepairTask> repairs;
   std::vector<ApplierTask> applier;

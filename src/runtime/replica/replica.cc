@@ -378,7 +378,8 @@ void Replica::carry_out(DriverTurn& turn) {
     }
   }
   wake_at_ = std::min(output.wake_at, duties_.wake_at(raft()));
-  if (at.leader != leader_ && at.leader != kNoNode) {
+  if ((at.leader != leader_ && at.leader != kNoNode) ||
+      std::ranges::count(output.state_changes, StateChange::kWokeUp) > 0) {
     heard_from_leader_ = turn.now;
   }
   leader_ = is_fenced_ ? kNoNode : at.leader;
@@ -466,6 +467,11 @@ void Replica::send(Message& message, DriverTurn& turn) {
   report_if_vote_or_rejection(observer_, id_, message);
   if (std::holds_alternative<InstallSnapshot>(message.body)) {
     turn.reader.push_back({id_, OfferSnapshot{std::move(message)}});
+    return;
+  }
+  if (std::holds_alternative<raft::SpeedTest>(message.body) &&
+      !turn.speed_tests.admit(id_, message.to, raft().configuration(), turn.now,
+                              raft().options().persist_timeout)) {
     return;
   }
   const auto* append = std::get_if<Append>(&message.body);

@@ -128,7 +128,7 @@ class Replica {
   [[nodiscard]] Instant wake_at() const;
   // Returns the known leader as of the last turn, or kNoNode.
   [[nodiscard]] NodeId leader() const { return leader_; }
-  // Returns when a message of the leader was last received.
+  // Returns when a message of the leader was last received, or when the group last woke up.
   [[nodiscard]] Instant heard_from_leader() const { return heard_from_leader_; }
   // Returns the members of the current configuration, with their addresses. Each call decodes them,
   // because calls are rare, and a copy would need memory in every group.

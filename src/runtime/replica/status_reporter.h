@@ -16,6 +16,7 @@ class StatusReporter {
               NodeId leader, std::span<const StateChange> changes) {
     for (const StateChange what : changes) {
       observer.on_state_change(group, at, what);
+      report_if_sick_leader(observer, group, raft, what);
     }
     // Compares terms, because a leader that was restarted and elected again is a new leader.
     const Term led_in = leader == kNoNode ? Term{} : at.term;
@@ -34,6 +35,9 @@ class StatusReporter {
   }
 
  private:
+  static void report_if_sick_leader(RuntimeObserver& observer, GroupId group, const Raft& raft,
+                                    StateChange what);
+
   Term leader_term_;  // the term of the last reported leader; 0: none
   Term ready_term_;   // the term of the last event kLeaderReady
   Index committed_;

@@ -491,6 +491,7 @@ static void test_wrong_options(void) {
   BROKEN(config.start = 3, QUORATE_INVALID, "config.start: 3");
   BROKEN(config.start = QUORATE_START_AGAIN, QUORATE_NOT_FOUND, "wrong-1");
   BROKEN(config.lease_reads = 2, QUORATE_INVALID, "config.lease_reads: 2");
+  BROKEN(config.keep_slow_leader = 2, QUORATE_INVALID, "config.keep_slow_leader: 2");
   BROKEN(config.forward = 2, QUORATE_INVALID, "config.forward: 2");
   BROKEN(config.apply_threads = 257, QUORATE_INVALID, "apply_threads: 257");
   BROKEN(config.heartbeat_ms = UINT64_MAX, QUORATE_INVALID, "config.heartbeat_ms");

@@ -145,6 +145,21 @@ TEST_F(NodeBatches, AfterASilentFailureTheNewLeaderTakesCommandsAtOnce) {
   machine(first).resume();
 }
 
+TEST_F(NodeBatches, ACommandForASilentLeaderEndsAtTheElectionAndIsNotRepeated) {
+  const std::size_t first = leader();
+  machine(first).pause();
+  const std::array others{other_than(first), third(first, other_than(first))};
+  for (const std::size_t i : others) {
+    append(i, "x");
+  }
+  ASSERT_TRUE(world.run_until([&] { return leader() != first; }, kWaitTimeout));
+  const Instant elected = world.now();
+  EXPECT_THAT(fates(), Each(Fate::kUnknown));
+  EXPECT_LT(world.now() - elected, 50ms);
+  machine(first).resume();
+  EXPECT_EQ(get(first, "a"), "");
+}
+
 TEST_F(NodeBatches, AStateMachineThatFailsInTheMiddleOfABatchLeavesTheRestUnknown) {
   const std::size_t first = leader();
   for (const char* text : {"a", "!rejected", "c", "poison", "e"}) {

@@ -1,0 +1,46 @@
+#include "runtime/replica/status_reporter.h"
+
+#include <string>
+
+namespace quorate {
+namespace {
+
+std::string advice_for(Symptom symptom) {
+  switch (symptom) {
+    case Symptom::kSlowDisk:
+      return "check the disk of that member";
+    case Symptom::kLateTimers:
+      return "check the CPU limit and the load of that member, and whether it swaps";
+    case Symptom::kSlowReplication:
+    case Symptom::kSlowForwarding:
+      break;
+  }
+  return "check the network of that member for packet loss, a wrong MTU or a full link";
+}
+
+}  // namespace
+
+void StatusReporter::report_if_sick_leader(RuntimeObserver& observer, GroupId group,
+                                           const Raft& raft, StateChange what) {
+  if (what == StateChange::kSteppedDownSick || what == StateChange::kLeaderWasSick) {
+    const SickLeaderRecord sick = raft.status().sick_leader.value();
+    observer.on_sick_leader(group, sick);
+    report_event(&observer, NodeEvent::Kind::kSickLeader, group,
+                 "a sick leader hands over, because the other members commit faster without it",
+                 {{"member", sick.leader},
+                  {"symptom", describe(sick.notice.symptom)},
+                  {"delay", sick.notice.delay},
+                  {"delay-without-it", sick.notice.test_write},
+                  {"advice", advice_for(sick.notice.symptom)}},
+                 sick.leader);
+  } else if (what == StateChange::kHandoverDidNotHelp) {
+    const SickLeaderRecord sick = raft.status().sick_leader.value();
+    log_note(&observer, group,
+             "this leader is as slow as the sick one that it has replaced, so it stays for a while",
+             {{"previous-leader", sick.leader},
+              {"backoff", sick.backoff_until - sick.at},
+              {"advice", "check whether a leader needs more CPU time or bandwidth than it gets"}});
+  }
+}
+
+}  // namespace quorate
