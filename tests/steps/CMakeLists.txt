@@ -234,6 +234,8 @@ step(night alone bench_backup env PYTHONPATH=tests:scripts ${python} tests/serve
 step(night alone disk_space unshare --map-root-user --mount ${night_pytest} tests/server/disk_space_test.py)
 step(night alone accidents ${with_night_packages} scripts/with-etcd --newest
   unshare --map-root-user --mount ${night_pytest} tests/server/accidents --etcd=newest -n 10)
+step(night alone sick_members ${with_night_packages} scripts/with-etcd
+  unshare --map-root-user ${night_pytest} -s tests/server/sick_members_test.py)
 step(night alone stalled_large ${night_pytest} tests/server/stalled_test.py)
 
 # The nightly tests of the files that `make release` puts into dist/. `./dev test -L release` runs only these.
