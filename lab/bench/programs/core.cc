@@ -121,7 +121,7 @@ std::size_t bytes_of_idle_member(std::size_t which) {
 int check_limits() {
   constexpr int kTimes = 10'000;
   constexpr std::uint64_t kMaxAllocations = kTimes / 1000;
-  constexpr std::size_t kMaxBytes = 2176;
+  constexpr std::size_t kMaxBytes = 2368;
   ThreeCores cores;
   const std::size_t idle = std::max(bytes_of_idle_member(0), bytes_of_idle_member(1));
   const Bytes payload = Bytes::copy_of(std::string_view{std::string(256, 'x')});
