@@ -21,6 +21,10 @@ constexpr Duration kBetweenChecks = std::chrono::milliseconds{25};
 // Returns whether a leader that refuses commands for this reason may accept them later in its term.
 bool is_passing(Refusal why) { return why == Refusal::kTransferring || why == Refusal::kNotReady; }
 
+std::size_t excess_of(std::size_t count, std::size_t limit) {
+  return count - std::min(count, limit);
+}
+
 Outcome response_of(const Appended& appended) {
   std::string count;
   wire::append(count, appended.count);
@@ -44,9 +48,8 @@ std::optional<Outcome> CommandRouter::rejection_for(const BatchKey& key) const {
     return gate_.witness_rejection_for(key.group);
   }
   if (auto rejection = gate_.write_rejection_for(key.group)) {
-    const bool waits_for_repair = key.route == RequestRoute::kThroughLeader &&
-                                  is_temporary(*rejection) &&
-                                  waiting_ < context_.limits.max_requests;
+    const bool waits_for_repair =
+        key.route == RequestRoute::kThroughLeader && is_temporary(*rejection);
     return waits_for_repair ? std::nullopt : rejection;
   }
   if (groups_.find(key.group)->waiting() >= context_.limits.max_requests) {
@@ -58,7 +61,7 @@ std::optional<Outcome> CommandRouter::rejection_for(const BatchKey& key) const {
 void CommandRouter::on_commands(CommandBatch& batch) {
   const BatchKey key = batch.key();
   const std::optional<Outcome> refusal = rejection_for(key);
-  waiting_ += batch.size();
+  count_waiting(batch);
   if (refusal) {
     end_waiting(batch, *refusal);
     return;
@@ -73,6 +76,7 @@ void CommandRouter::on_commands(CommandBatch& batch) {
   if (Replica* replica = groups_.find(key.group)) {
     groups_.schedule(*replica);
   } else {
+    refuse_excess(queues_[key.group]);
     check_soon();
   }
 }
@@ -107,12 +111,34 @@ void CommandRouter::submit(Replica& replica) {
   }
 }
 
-// Refuses the newest commands of the group while too many commands wait on this node.
+// Refuses the newest commands of the group while too many commands wait on this node, and this
+// group has more than an equal part of the room.
 void CommandRouter::refuse_excess(Queue& queue) {
-  while (!queue.waiting.empty() && waiting_ > context_.limits.max_requests) {
+  const DriverLimits& limits = context_.limits;
+  if (waiting_ <= limits.max_requests && waiting_bytes_ <= limits.max_command_bytes) {
+    return;
+  }
+  std::size_t count = 0;
+  std::uint64_t bytes = 0;
+  for (const CommandBatch& batch : queue.waiting) {
+    count += batch.size();
+    bytes += batch.bytes();
+  }
+  while (!queue.waiting.empty()) {
     CommandBatch& newest = queue.waiting.back();
-    const std::size_t excess = std::min(newest.size(), waiting_ - context_.limits.max_requests);
+    // The batch that fills the room may exceed it, so that no command is too large to wait.
+    const bool has_too_many_bytes = waiting_bytes_ - newest.bytes() >= limits.max_command_bytes &&
+                                    bytes > limits.max_command_bytes / queues_.size();
+    const std::size_t excess =
+        has_too_many_bytes ? newest.size()
+                           : std::min({newest.size(), excess_of(waiting_, limits.max_requests),
+                                       excess_of(count, limits.max_requests / queues_.size())});
+    if (excess == 0) {
+      return;
+    }
     CommandBatch kept = newest.take_first(newest.size() - excess);
+    count -= newest.size();
+    bytes -= newest.bytes();
     end_waiting(newest, refused(Refusal::kBusy, "too many commands wait for a leader"));
     newest = std::move(kept);
     if (newest.empty()) {
@@ -139,7 +165,6 @@ std::optional<Outcome> CommandRouter::submit_first(Replica& replica, Queue& queu
   const auto answer = replica.append(batch.commands(), batch.key(), kNoNode, turn_);
   if (const auto* appended = std::get_if<Appended>(&answer)) {
     CommandBatch taken = take_waiting(queue, appended->count);
-    context_.inbox.remove_command_bytes(taken.bytes());
     taken.set_position(appended->position);
     replica.await(std::move(taken));
     queue.leader = at.id;
@@ -180,24 +205,28 @@ bool CommandRouter::forward_first(Queue& queue, NodeId leader, Term term) {
   const BatchKey& key = batch.key();
   const std::span<const Bytes> commands = batch.commands();
   const std::uint64_t id = forwarder_.next_number();
-  const bool is_sent = forwarder_.send_commands(
-      leader,
-      {0,
-       key.group,
-       term,
-       key.is_timed,
-       key.min_version,
-       {commands.begin(), commands.end()},
-       context_.keeps_command_order},
-      batch.latest_deadline(),
-      [this, group = key.group, id](const Outcome& outcome) { on_response(group, id, outcome); });
+  const bool has_room = sent_bytes_[leader] < context_.limits.max_command_bytes;
+  const bool is_sent =
+      has_room && forwarder_.send_commands(leader,
+                                           {0,
+                                            key.group,
+                                            term,
+                                            key.is_timed,
+                                            key.min_version,
+                                            {commands.begin(), commands.end()},
+                                            context_.keeps_command_order},
+                                           batch.latest_deadline(),
+                                           [this, group = key.group, id](const Outcome& outcome) {
+                                             on_response(group, id, outcome);
+                                           });
   if (!is_sent) {
     queue.paused_in = term;
     queue.unsent_since = std::min(queue.unsent_since, turn_.now);
     return false;
   }
   queue.unsent_since = kNever;
-  queue.sent.push_back({take_waiting(queue, batch.size()), term, id, turn_.now});
+  sent_bytes_[leader] += batch.bytes();
+  queue.sent.push_back({take_waiting(queue, batch.size()), leader, term, id, turn_.now});
   queue.leader = leader;
   queue.term = term;
   return true;
@@ -221,9 +250,9 @@ void CommandRouter::on_response(GroupId group, std::uint64_t id, const Outcome& 
     }
     return;
   }
+  uncount_sent(*sent);
   CommandBatch batch = std::move(sent->batch);
   queue.sent.erase(sent);
-  context_.inbox.remove_command_bytes(batch.bytes());
   if (outcome.done()) {
     await_forwarded(std::move(batch), outcome);
     return;
@@ -239,7 +268,8 @@ void CommandRouter::on_response(GroupId group, std::uint64_t id, const Outcome& 
 void CommandRouter::take_back(Queue& queue, std::list<SentBatch>::iterator refused_batch) {
   const Term term = refused_batch->term;
   if (!context_.keeps_command_order) {
-    waiting_ += refused_batch->batch.size();
+    uncount_sent(*refused_batch);
+    count_waiting(refused_batch->batch);
     queue.waiting.push_back(std::move(refused_batch->batch));
     queue.sent.erase(refused_batch);
     queue.paused_in = std::max(queue.paused_in, term);
@@ -250,7 +280,8 @@ void CommandRouter::take_back(Queue& queue, std::list<SentBatch>::iterator refus
   const auto later = queue.waiting.begin();
   for (auto sent = refused_batch; sent != queue.sent.end() && sent->term == term;
        sent = queue.sent.erase(sent)) {
-    waiting_ += sent->batch.size();
+    uncount_sent(*sent);
+    count_waiting(sent->batch);
     if (has_lost_place) {
       end_waiting(sent->batch,
                   refused(Refusal::kNotLeader,
@@ -396,9 +427,9 @@ void CommandRouter::report_delay(const Replica& replica, Queue& queue) {
   const Duration tolerated = raft::tolerated_delay(replica.raft().options().heartbeat_interval);
   if (at.leader != kNoNode && oldest < turn_.now - tolerated) {
     queue.next_report = turn_.now + tolerated;
-    context_.peers.send(at.leader, Channel::kControl,
-                        encode(DelayedCommands{replica.id(), number, turn_.now - oldest,
-                                               context_.inbox.command_bytes()}));
+    context_.peers.send(
+        at.leader, Channel::kControl,
+        encode(DelayedCommands{replica.id(), number, turn_.now - oldest, command_bytes()}));
   }
 }
 
@@ -412,10 +443,30 @@ void CommandRouter::check_now() {
   context_.inbox.wake();
 }
 
+std::uint64_t CommandRouter::command_bytes() const {
+  std::uint64_t bytes = waiting_bytes_;
+  for (const auto& [leader, sent] : sent_bytes_) {
+    bytes += sent;
+  }
+  return bytes;
+}
+
+void CommandRouter::count_waiting(const CommandBatch& batch) {
+  waiting_ += batch.size();
+  waiting_bytes_ += batch.bytes();
+}
+
+void CommandRouter::uncount_sent(const SentBatch& sent) {
+  std::uint64_t& bytes = sent_bytes_[sent.leader];
+  QUORATE_ASSERT(bytes >= sent.batch.bytes());
+  bytes -= sent.batch.bytes();
+}
+
 // Removes and returns the first `count` commands of the first waiting batch.
 CommandBatch CommandRouter::take_waiting(Queue& queue, std::size_t count) {
   CommandBatch taken = queue.waiting.front().take_first(count);
   waiting_ -= count;
+  waiting_bytes_ -= taken.bytes();
   if (queue.waiting.front().empty()) {
     queue.waiting.pop_front();
   }
@@ -424,7 +475,7 @@ CommandBatch CommandRouter::take_waiting(Queue& queue, std::size_t count) {
 
 void CommandRouter::end_waiting(CommandBatch& batch, const Outcome& outcome) {
   waiting_ -= batch.size();
-  context_.inbox.remove_command_bytes(batch.bytes());
+  waiting_bytes_ -= batch.bytes();
   batch.end(outcome);
 }
 
@@ -432,10 +483,8 @@ void CommandRouter::drop_abandoned(CommandBatch& batch) {
   const std::size_t size = batch.size();
   const std::uint64_t bytes = batch.bytes();
   batch.drop_abandoned(turn_.now);
-  if (batch.size() < size) {
-    waiting_ -= size - batch.size();
-    context_.inbox.remove_command_bytes(bytes - batch.bytes());
-  }
+  waiting_ -= size - batch.size();
+  waiting_bytes_ -= bytes - batch.bytes();
 }
 
 }  // namespace quorate

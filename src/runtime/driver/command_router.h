@@ -17,6 +17,10 @@
 //
 // Other refusals, such as Refusal::kBusy, go to the callers, and only leave a gap in the order.
 // Without RuntimeOptions::keeps_command_order, the rules 3 and 4 do not apply.
+//
+// All groups share the room for waiting commands. When it is used up, a group may keep only an
+// equal part. So groups that cannot commit never displace the others, and a single group can use it
+// all.
 #pragma once
 
 #include <cstddef>
@@ -52,10 +56,13 @@ class CommandRouter {
   void check_queues();
   // Returns the time by which check_queues() must be called.
   [[nodiscard]] Instant next_check() const { return next_check_; }
+  // Returns the size of the commands that wait for a leader, or for its response.
+  [[nodiscard]] std::uint64_t command_bytes() const;
 
  private:
   struct SentBatch {
     CommandBatch batch;
+    NodeId leader;
     Term term;
     std::uint64_t id = 0;  // ForwardedCommands::number
     Instant sent_at;       // kNever if the connection has broken since then
@@ -94,6 +101,8 @@ class CommandRouter {
   void await_forwarded(CommandBatch batch, const Outcome& response);
 
   void report_delay(const Replica& replica, Queue& queue);
+  void count_waiting(const CommandBatch& batch);
+  void uncount_sent(const SentBatch& sent);
   CommandBatch take_waiting(Queue& queue, std::size_t count);
   void end_waiting(CommandBatch& batch, const Outcome& outcome);
   void drop_abandoned(CommandBatch& batch);
@@ -107,7 +116,11 @@ class CommandRouter {
   RequestForwarder& forwarder_;
 
   std::map<GroupId, Queue> queues_;
-  std::size_t waiting_ = 0;  // the number of commands in Queue::waiting, in all groups
+  // The number and the size of the commands in Queue::waiting, in all groups.
+  std::size_t waiting_ = 0;
+  std::uint64_t waiting_bytes_ = 0;
+  // The size of the commands in Queue::sent, by leader, so that a silent one blocks no other.
+  std::map<NodeId, std::uint64_t> sent_bytes_;
   std::map<NodeId, std::uint64_t>
       last_received_;  // the last ForwardedCommands::number of each peer
   Instant next_check_ = kNever;

@@ -29,7 +29,7 @@ class CommandRouterTest : public DriverFixture {
     inbox_.post(DiskStatus{DiskStatus::DiskState::kBroken, "the test has ended"});
     driver_->work();
     EXPECT_EQ(answers_.size(), proposed_);
-    EXPECT_EQ(inbox_.command_bytes(), 0U);
+    EXPECT_EQ(driver_->command_bytes(), 0U);
   }
 
   // Proposes a batch.
@@ -101,11 +101,29 @@ TEST_F(CommandRouterTest, AFollowerForwardsBatchesWithoutWaitingForResponses) {
   propose("ab");
   propose("c");
   EXPECT_THAT(forwarded(), ElementsAre("n2 t1 ab", "n2 t1 c"));
-  EXPECT_EQ(inbox_.command_bytes(), 3U);
+  EXPECT_EQ(driver_->command_bytes(), 3U);
   respond(kOther, "ab", appended(1, 2));
-  EXPECT_EQ(inbox_.command_bytes(), 1U);
+  EXPECT_EQ(driver_->command_bytes(), 1U);
   EXPECT_EQ(driver_->find(kOne)->waiting(), 2U);
   EXPECT_THAT(answers_, IsEmpty());
+}
+
+TEST_F(CommandRouterTest, ASilentLeaderLeavesRoomForTheCommandsToAnother) {
+  context_.limits.max_command_bytes = 2;
+  SetUp();
+  propose("ab");
+  propose("c");
+  EXPECT_THAT(forwarded(), ElementsAre("n2 t1 ab"));
+  pass(1s);
+  hear_leader(kAnother, 2);
+  EXPECT_THAT(forwarded(), ElementsAre("n3 t2 c"));
+}
+
+TEST_F(CommandRouterTest, AStopIsNamedAsTheReasonForAnUnknownOutcome) {
+  propose("a");
+  inbox_.post(StopDriver{[] {}});
+  driver_->work();
+  EXPECT_THAT(answers_, ElementsAre(Pair('a', ::testing::HasSubstr("the node was stopped"))));
 }
 
 TEST_F(CommandRouterTest, ACommandForThisMemberIsNotForwarded) {

@@ -44,7 +44,7 @@ bool DriverInbox::post_command(const BatchKey& key, CommandBytes command, Propos
     command = Bytes::copy_of(*text);  // a long copy under the mutex would delay the driver
   }
   MutexLock lock{mutex_};
-  if (exceeds_limits()) {
+  if (requests_ >= limits_.max_requests || command_bytes_ >= limits_.max_command_bytes) {
     return false;
   }
   CommandBatch* batch = tasks_.empty() ? nullptr : std::get_if<CommandBatch>(&tasks_.back());
@@ -67,26 +67,12 @@ void DriverInbox::take(std::vector<DriverTask>& tasks) {
   const MutexLock lock{mutex_};
   tasks_.swap(tasks);
   requests_ = 0;
-}
-
-bool DriverInbox::exceeds_limits() const {
-  return requests_ >= limits_.max_requests || command_bytes_ >= limits_.max_command_bytes;
+  command_bytes_ = 0;
 }
 
 bool DriverInbox::is_full() const {
   const MutexLock lock{mutex_};
-  return exceeds_limits();
-}
-
-void DriverInbox::remove_command_bytes(std::uint64_t bytes) {
-  const MutexLock lock{mutex_};
-  QUORATE_ASSERT(command_bytes_ >= bytes);
-  command_bytes_ -= bytes;
-}
-
-std::uint64_t DriverInbox::command_bytes() const {
-  const MutexLock lock{mutex_};
-  return command_bytes_;
+  return requests_ >= limits_.max_requests;
 }
 
 }  // namespace quorate

@@ -1,8 +1,7 @@
 // DriverInbox: the mailbox of the Raft driver. Commands that arrive one after the other form a
 // batch here, until the driver's next turn takes it. So no command waits for a batch to fill.
 //
-// The inbox also counts the bytes of all commands that wait for a turn, for a leader, or for the
-// leader's response, so that the node can apply backpressure. Thread-safe.
+// The inbox refuses requests while too many wait for the next turn. Thread-safe.
 #pragma once
 
 #include <cstddef>
@@ -27,29 +26,25 @@ class DriverInbox final : public DriverMailbox {
   void post(DriverTask task) override;
   void post_all(std::vector<DriverTask>& tasks) override;
   // Adds a command to the newest task if that is a batch with room for it, and otherwise to a new
-  // batch. So a command overtakes no task. If is_full(), returns false and keeps `proposal`.
+  // batch. So a command overtakes no task. If too many commands wait, returns false and keeps
+  // `proposal`.
   bool post_command(const BatchKey& key, CommandBytes command, Proposal& proposal);
   // Requests a turn of the driver without a task.
   void wake() { actor_->wake(); }
   // Moves all tasks into `tasks`. Requires: `tasks` is empty.
   void take(std::vector<DriverTask>& tasks);
 
-  // Returns whether the node must refuse commands and reads, because too many wait.
+  // Returns whether the node must refuse reads, because too many requests wait.
   [[nodiscard]] bool is_full() const;
-  // Records that commands with this many bytes no longer wait.
-  void remove_command_bytes(std::uint64_t bytes);
-  [[nodiscard]] std::uint64_t command_bytes() const;
 
  private:
-  [[nodiscard]] bool exceeds_limits() const QUORATE_REQUIRES(mutex_);
-
   const DriverLimits& limits_;
   env::Actor* actor_ = nullptr;
   mutable Mutex mutex_;
   std::vector<DriverTask> tasks_ QUORATE_GUARDED_BY(mutex_);
   // The number of commands and other tasks in `tasks_`. The first one wakes the driver.
   std::size_t requests_ QUORATE_GUARDED_BY(mutex_) = 0;
-  std::uint64_t command_bytes_ QUORATE_GUARDED_BY(mutex_) = 0;
+  std::uint64_t command_bytes_ QUORATE_GUARDED_BY(mutex_) = 0;  // in `tasks_`
 };
 
 }  // namespace quorate

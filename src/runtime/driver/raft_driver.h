@@ -69,6 +69,7 @@ class RaftDriver final : public PeerTransportEvents {
   void on_messages_lost(NodeId peer) override;
 
   [[nodiscard]] const std::set<NodeId>& connected_peers() const { return peers_.connected_peers(); }
+  [[nodiscard]] std::uint64_t command_bytes() const { return commands_.command_bytes(); }
   [[nodiscard]] const Replica* find(GroupId group) const {
     assert_on_loop();
     return groups_.find(group);

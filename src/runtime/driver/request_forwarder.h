@@ -48,6 +48,7 @@ class RequestForwarder {
   void on_leader_change(GroupId group, NodeId leader) { sent_.on_leader_change(group, leader); }
   void on_leader_silent(GroupId group, NodeId leader) { sent_.on_leader_silent(group, leader); }
   void expire(Instant now) { sent_.expire(now); }
+  void abandon(const std::string& why) { sent_.abandon(why); }
   [[nodiscard]] Instant deadline() const { return sent_.deadline(); }
 
   // ---- Requests of other nodes

@@ -68,6 +68,11 @@ void SentRequests::end_requests_to_failed_leaders() {
           [](const SentRequest& sent) { return sent.has_lost_contact && sent.is_leader_replaced; });
 }
 
+void SentRequests::abandon(const std::string& why) {
+  end_all(unknown("the request was sent to another member, but " + why),
+          [](const SentRequest& /*sent*/) { return true; });
+}
+
 void SentRequests::expire(Instant now) {
   deadline_ = kNever;
   end_all(unknown("the request was sent to another member, and no response arrived in time"),

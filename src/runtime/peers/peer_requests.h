@@ -177,6 +177,8 @@ class SentRequests {
   void on_leader_silent(GroupId group, NodeId leader);
   // Ends all requests whose deadline has passed.
   void expire(Instant now);
+  // Ends all requests, because this node stops.
+  void abandon(const std::string& why);
   // Returns the time by which expire() must be called.
   [[nodiscard]] Instant deadline() const { return requests_.empty() ? kNever : deadline_; }
 
