@@ -93,7 +93,7 @@ Result<void> Wal::fail(Error error) {
   return *failed_;
 }
 
-Result<void> Wal::write(std::span<const GroupWrite> writes) {
+Result<void> Wal::write(std::span<const GroupWrite> writes, Reserve reserve) {
   if (failed_) {
     return *failed_;
   }
@@ -105,7 +105,7 @@ Result<void> Wal::write(std::span<const GroupWrite> writes) {
   if (batch_.empty()) {
     return {};
   }
-  return commit();
+  return commit(reserve);
 }
 
 void Wal::add(const GroupWrite& write) {
@@ -174,11 +174,11 @@ std::optional<Term> Wal::term_before(GroupId id, Index first) const {
   return group == nullptr ? GroupLog{}.term_at(before) : group->term_at(before);
 }
 
-Result<void> Wal::commit() {
+Result<void> Wal::commit(Reserve reserve) {
   if (batch_.max_bytes() > kMaxBatch) {
     return invalid("a batch exceeds 2 GiB; write less at a time");
   }
-  if (begin_segment_first_ || tip_.offset + batch_.max_bytes() > segments_.rbegin()->second->size) {
+  if (needs_new_segment(batch_.max_bytes(), reserve)) {
     QUORATE_RETURN_IF_ERROR(begin_segment(batch_.max_bytes()));
   }
   Segment& segment = *segments_.rbegin()->second;
@@ -259,7 +259,7 @@ Result<void> Wal::append_end_marker() {
   // Frees the memory, because an idle node needs none.
   pending_.clear();
   batch_ = {};
-  auto done = commit();
+  auto done = commit(Reserve::kUse);
   if (done) {
     done = sync_segment();
   }

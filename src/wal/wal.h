@@ -27,6 +27,10 @@
 // begins with the state of all groups, so older ones are only needed for their entries. If there
 // are more than `max_segments`, the needed entries of the oldest one are copied to the newest one.
 // Before that, take_old_entries() names the groups that should compact their logs.
+//
+// If the disk has no room for another segment, the last quarter of the newest one is a reserve. It
+// takes the records of compactions and the copied entries, with which the log frees its oldest
+// segment.
 #pragma once
 
 #include <cstdint>
@@ -74,6 +78,9 @@ struct GroupWrite : Persist {
   GroupId group;
   Bytes encoded = {};   // the encoded entries (quorate/raft/codec.h), or empty
   bool forget = false;  // deletes everything of the group
+
+  // Returns whether this write deletes all earlier entries of the group.
+  [[nodiscard]] bool deletes_log() const { return forget || received_snapshot; }
 };
 
 struct ConfigurationFound {
@@ -148,7 +155,7 @@ class Wal {
 
   // Writes one batch. It is not durable yet. Requires: the entries continue the group's log without
   // a gap. If this begins a new segment, write() waits for the disk.
-  Result<void> write(std::span<const GroupWrite> writes);
+  Result<void> write(std::span<const GroupWrite> writes) { return write(writes, Reserve::kKeep); }
   // Makes everything that was written durable. Does nothing if it already is.
   Result<void> sync();
   // Syncs and appends an end marker, so that damage to the last batch is recognized as corruption.
@@ -166,6 +173,18 @@ class Wal {
   // Returns the groups with entries in old segments. Returns them once for each new segment, and
   // otherwise none.
   std::vector<OldEntries> take_old_entries();
+  // Returns the groups with entries before the newest segment, because the disk is full.
+  [[nodiscard]] std::vector<OldEntries> entries_in_full_segments() const;
+  // Returns whether the reserve has room for `records`, and for the entries in the oldest segment
+  // that are still needed after them. Requires: `records` have no entries.
+  [[nodiscard]] bool can_free_segment(std::span<const GroupWrite> records) const;
+  // Works like write(), but may use the reserve.
+  Result<void> write_to_reserve(std::span<const GroupWrite> records) {
+    return write(records, Reserve::kUse);
+  }
+  // Copies the needed entries of the oldest segment to the reserve, and syncs. Returns whether a
+  // segment can be reused now.
+  Result<bool> free_oldest_segment();
   // Returns whether a write or a sync has failed permanently.
   [[nodiscard]] bool failed() const { return failed_.has_value(); }
 
@@ -213,6 +232,7 @@ class Wal {
   [[nodiscard]] const DataDirectory& directory() const { return directory_; }
   // Returns the number of segments in the log.
   [[nodiscard]] std::size_t segments() const;
+  [[nodiscard]] std::uint32_t segment_bytes() const { return options_.segment_bytes; }
 
  private:
   using SegmentPointer = std::shared_ptr<Segment>;
@@ -243,13 +263,16 @@ class Wal {
   void add(const GroupWrite& write);
   void note_pending(GroupId id, std::size_t from);
   [[nodiscard]] std::optional<Term> term_before(GroupId id, Index first) const;
-  Result<void> commit();
+  enum class Reserve : std::uint8_t { kKeep, kUse };
+  Result<void> write(std::span<const GroupWrite> writes, Reserve reserve);
+  Result<void> commit(Reserve reserve = Reserve::kKeep);
   [[nodiscard]] BatchHead next_head() const;
   void advance(const BatchBuilder& batch);
   Result<void> fail(Error error);
   Result<void> sync_segment();
 
   // Defined in wal_segments.cc: functions that begin, reuse and delete segments.
+  [[nodiscard]] bool needs_new_segment(std::uint64_t bytes, Reserve reserve) const;
   Result<void> begin_segment(std::uint64_t room);
   void add_checkpoint(BatchBuilder& batch) const;
   Result<Spare> take_spare(std::uint32_t size);
@@ -259,10 +282,13 @@ class Wal {
   void retire();
   Result<void> recycle_segments();
   [[nodiscard]] std::uint32_t last_old_segment() const;
+  [[nodiscard]] std::vector<OldEntries> entries_through(std::uint32_t last_segment) const;
   [[nodiscard]] bool is_worth_copying() const;
   void rewrite_oldest();
+  void copy_from_oldest(std::uint64_t budget, Reserve reserve);
   [[nodiscard]] bool needs(const LostEntry& lost) const;
-  Result<bool> rewrite_some(const SegmentPointer& oldest, GroupId id, std::uint64_t& budget);
+  Result<bool> rewrite_some(const SegmentPointer& oldest, GroupId id, std::uint64_t& budget,
+                            Reserve reserve);
 
   // Defined in wal_read.cc.
   Result<void> read_piece(const Piece& piece, std::uint64_t& budget, ReadEntries& into);

@@ -28,6 +28,26 @@ void Wal::add_checkpoint(BatchBuilder& batch) const {
   }
 }
 
+// Returns whether a batch of this size must go to a new segment.
+bool Wal::needs_new_segment(std::uint64_t bytes, Reserve reserve) const {
+  const std::uint32_t size = segments_.rbegin()->second->size;
+  if (begin_segment_first_ || tip_.offset + bytes > size) {
+    return true;
+  }
+  const bool is_in_reserve = tip_.offset + bytes > size - size / 4;
+  // Without an older segment, the reserve could free nothing.
+  if (!is_in_reserve || reserve == Reserve::kUse || segments_.size() == 1) {
+    return false;
+  }
+  {
+    const MutexLock lock{mutex_};
+    if (!spares_.empty() || !retired_.empty()) {
+      return false;
+    }
+  }
+  return files_.free_bytes(directory_.log()).value_or(UINT64_MAX) < options_.segment_bytes;
+}
+
 Result<void> Wal::begin_segment(std::uint64_t room) {
   // This segment must be durable, because the next segment's header states that it is.
   QUORATE_RETURN_IF_ERROR(sync_segment());
@@ -57,6 +77,7 @@ Result<void> Wal::begin_segment(std::uint64_t room) {
                        tip_.state,
                        spare->size};
   skipped_segment_ = 0;
+  pending_.clear();  // so that removed groups do not accumulate
   const std::uint32_t here = std::exchange(tip_.offset, static_cast<std::uint32_t>(kFirstBatch));
   const auto parts = checkpoint.finish(next_head(), key_of(header.identity, header.segment));
   auto started = start_segment(files_, directory_.log(), spare->path, header, parts);
@@ -265,13 +286,22 @@ std::uint32_t Wal::last_old_segment() const {
   return newest - std::min(newest, young);
 }
 
+std::vector<OldEntries> Wal::take_old_entries() {
+  const std::uint32_t newest = segments_.rbegin()->first;
+  const bool is_reported = std::exchange(reported_segment_, newest) == newest;
+  return is_reported ? std::vector<OldEntries>{} : entries_through(last_old_segment());
+}
+
+std::vector<OldEntries> Wal::entries_in_full_segments() const {
+  return entries_through(segments_.rbegin()->first - 1);
+}
+
 // A group is worth a snapshot if it has at least a quarter of an equal part of the log. So all
 // other groups together have at most a quarter of the log, which is little enough for
 // rewrite_oldest().
-std::vector<OldEntries> Wal::take_old_entries() {
+std::vector<OldEntries> Wal::entries_through(std::uint32_t last_segment) const {
   const std::uint32_t newest = segments_.rbegin()->first;
-  const std::uint32_t last_old = last_old_segment();
-  if (std::exchange(reported_segment_, newest) == newest || last_old < segments_.begin()->first) {
+  if (last_segment < segments_.begin()->first) {
     return {};
   }
   const std::uint64_t written = groups_.live().up_to(newest).ever_bytes;
@@ -279,7 +309,7 @@ std::vector<OldEntries> Wal::take_old_entries() {
   for (const auto& [id, group] : groups_.all()) {
     const Ring<Extent>& extents = group.extents();
     std::size_t end = extents.size();
-    while (end > 0 && extents[end - 1].segment > last_old) {
+    while (end > 0 && extents[end - 1].segment > last_segment) {
       --end;
     }
     if (end > 0) {
@@ -305,12 +335,17 @@ bool Wal::is_worth_copying() const {
 }
 
 void Wal::rewrite_oldest() {
+  const bool is_due = segments_.size() > options_.max_segments && is_worth_copying();
+  copy_from_oldest(is_due ? options_.rewrite_bytes : 0, Reserve::kKeep);
+}
+
+// Copies about `budget` bytes of needed entries from the oldest segment to the newest one.
+void Wal::copy_from_oldest(std::uint64_t budget, Reserve reserve) {
   const auto oldest = segments_.begin();
   if (corrupt_entry_ && !needs(*corrupt_entry_)) {
     corrupt_entry_.reset();
   }
-  if (segments_.size() <= options_.max_segments || !is_worth_copying() || corrupt_entry_ ||
-      oldest->first == skipped_segment_) {
+  if (budget == 0 || corrupt_entry_ || oldest->first == skipped_segment_) {
     to_rewrite_.clear();
     return;
   }
@@ -320,9 +355,8 @@ void Wal::rewrite_oldest() {
     }
   }
   const SegmentPointer segment = oldest->second;
-  std::uint64_t budget = options_.rewrite_bytes;
   while (budget > 0 && !to_rewrite_.empty()) {
-    const auto more = rewrite_some(segment, to_rewrite_.back(), budget);
+    const auto more = rewrite_some(segment, to_rewrite_.back(), budget, reserve);
     if (!more) {
       // If the disk is full or an entry is corrupt, other functions report it. After any other
       // error, the segment is skipped, because trying it again would delay each sync.
@@ -349,7 +383,8 @@ bool Wal::needs(const LostEntry& lost) const {
 // Copies entries of a group from the oldest segment to the newest one. Returns false if the oldest
 // segment has none. Consecutive entries become one record for each term, because a record for each
 // entry would need more writes and more memory.
-Result<bool> Wal::rewrite_some(const SegmentPointer& oldest, GroupId id, std::uint64_t& budget) {
+Result<bool> Wal::rewrite_some(const SegmentPointer& oldest, GroupId id, std::uint64_t& budget,
+                               Reserve reserve) {
   const GroupLog* group = groups_.find(id);
   const std::size_t end = group == nullptr ? 0 : group->extents().size();
   const auto is_in_oldest = [&](std::size_t i) {
@@ -381,8 +416,49 @@ Result<bool> Wal::rewrite_some(const SegmentPointer& oldest, GroupId id, std::ui
   }
   batch_.clear();
   batch_.add(RecordKind::kCopiedEntries, id, Term{}, some.entries);
-  QUORATE_RETURN_IF_ERROR(commit());
+  QUORATE_RETURN_IF_ERROR(commit(reserve));
   return true;
+}
+
+// ---- Freeing a segment on a full disk
+
+bool Wal::can_free_segment(std::span<const GroupWrite> records) const {
+  // Generous estimates of what a record, and an entry besides its payload, take in a segment.
+  constexpr std::uint64_t kRecordBytes = 128;
+  constexpr std::uint64_t kEntryBytes = 32;
+  if (failed_ || segments_.size() == 1) {
+    return false;
+  }
+  std::uint64_t bytes = records.size() * kRecordBytes;
+  std::map<GroupId, Index> deleted_through;
+  for (const GroupWrite& record : records) {
+    QUORATE_ASSERT(record.entries.empty());
+    Index& last = deleted_through[record.group];
+    last = record.deletes_log() ? Index{UINT64_MAX} : std::max(last, record.compact.value_or(last));
+  }
+  for (const auto& [id, group] : groups_.all()) {
+    const Index deleted = deleted_through[id];
+    for (std::size_t i = 0; i < group.extents().size(); ++i) {
+      const Extent& extent = group.extents()[i];
+      if (extent.segment == segments_.begin()->first && extent.last() > deleted) {
+        bytes += extent.bytes + extent.count * kEntryBytes;
+      }
+    }
+  }
+  return !needs_new_segment(bytes, Reserve::kUse);
+}
+
+Result<bool> Wal::free_oldest_segment() {
+  QUORATE_ASSERT(!failed_ && segments_.size() > 1);
+  const std::uint32_t oldest = segments_.begin()->first;
+  to_rewrite_.clear();
+  copy_from_oldest(options_.segment_bytes, Reserve::kUse);
+  if (failed_) {
+    return *failed_;
+  }
+  QUORATE_RETURN_IF_ERROR(sync_segment());
+  retire();
+  return segments_.begin()->first > oldest;
 }
 
 }  // namespace quorate::wal

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
 #include <span>
 #include <utility>
 
@@ -14,8 +15,6 @@ namespace quorate {
 namespace {
 
 constexpr Duration kRetryWhenFull = std::chrono::seconds{1};
-// The approximate size limit of one write, in bytes.
-constexpr std::uint64_t kMaxWriteBytes = std::uint64_t{64} << 20U;
 // If there is nothing to write for this time, the log writer appends an end marker. Damage before
 // an end marker is corruption, and not a torn write. The log writer extends this time by four times
 // the duration of the last write, up to kMaxIdle. Otherwise, on a slow disk, the marker's sync
@@ -139,7 +138,8 @@ void LogWriter::append_end_marker() {
   }
 }
 
-// Returns the oldest waiting writes, up to the size limit of one write.
+// Returns the oldest waiting writes, up to half a segment. A larger batch might need a segment of
+// its own size, so that a full disk could not reuse an old one.
 std::span<const wal::GroupWrite> LogWriter::next_writes() const {
   std::uint64_t bytes = 0;
   std::size_t count = 0;
@@ -147,7 +147,7 @@ std::span<const wal::GroupWrite> LogWriter::next_writes() const {
     for (const Entry& entry : waiting_[count].entries) {
       bytes += entry.cost();
     }
-    if (bytes > kMaxWriteBytes && count > 0) {
+    if (bytes > wal_.segment_bytes() / 2 && count > 0) {
       break;
     }
   }
@@ -185,16 +185,56 @@ bool LogWriter::check_written(const Result<void>& written) {
     }
     return true;
   }
-  if (written.error().code == ErrorCode::kExhausted) {
+  if (written.error().code != ErrorCode::kExhausted) {
+    stop_writing(written.error());
+    return false;
+  }
+  const Result<bool> has_freed = free_segment();
+  if (!has_freed && wal_.failed()) {
+    stop_writing(has_freed.error());
+  } else if (has_freed.value_or(false)) {
+    actor_->alarm(env_.now());
+  } else {
     if (!std::exchange(full_, true)) {
       driver_.post(DiskStatus{DiskStatus::DiskState::kFull, written.error().message});
     }
+    driver_.post(OldEntriesFound{wal_.entries_in_full_segments()});
     retry_at_ = env_.now() + kRetryWhenFull;
     actor_->alarm(retry_at_);
+  }
+  return false;
+}
+
+// Writes all waiting records before the waiting entries, if the log can then free a segment. The
+// records do not depend on these entries, because a snapshot covers only durable ones. Nothing is
+// reported yet, so the replicas still see their writes complete in order.
+Result<bool> LogWriter::free_segment() {
+  std::vector<wal::GroupWrite> records;
+  for (const wal::GroupWrite& write : waiting_) {
+    if (write.hard_state || write.taken_snapshot || write.deletes_log()) {
+      wal::GroupWrite& record = records.emplace_back(write);
+      record.entries.clear();
+    }
+  }
+  if (!wal_.can_free_segment(records)) {
     return false;
   }
-  stop_writing(written.error());
-  return false;
+  QUORATE_RETURN_IF_ERROR(wal_.write_to_reserve(records));
+  std::set<GroupId> deleted;
+  for (auto write = waiting_.rbegin(); write != waiting_.rend(); ++write) {
+    wal::GroupWrite rest;
+    rest.group = write->group;
+    rest.number = write->number;
+    if (!deleted.contains(write->group)) {
+      rest.entries = std::move(write->entries);
+      rest.encoded = std::move(write->encoded);
+    }
+    if (write->deletes_log()) {
+      deleted.insert(write->group);
+    }
+    *write = std::move(rest);
+  }
+  return wal_.free_oldest_segment();
 }
 
 Result<void> LogWriter::sync(std::span<const wal::GroupWrite> writes) {

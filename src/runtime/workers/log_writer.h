@@ -1,7 +1,8 @@
 // LogWriter: the actor that writes the log of the node. It writes all waiting tasks together, with
 // one sync, and then notifies the Raft driver of each durable write.
 //
-// If the disk is full, the writer keeps the tasks and tries again. If the disk fails, it never
+// If the disk is full, the writer keeps the tasks and tries again. Meanwhile, the records of
+// compactions overtake the entries, if that frees a segment. If the disk fails, the writer never
 // writes again, and reports the failure (rule 11). It does the same if the path of the node's
 // directory leads elsewhere, because a restart would not find the writes (ADR 42).
 #pragma once
@@ -52,6 +53,7 @@ class LogWriter {
   // Writes and syncs the oldest tasks. Returns how many of them are durable now.
   std::size_t write();
   bool check_written(const Result<void>& written);
+  Result<bool> free_segment();
   [[nodiscard]] std::span<const wal::GroupWrite> next_writes() const;
   Result<void> sync(std::span<const wal::GroupWrite> writes);
   void run_repairs();
