@@ -229,11 +229,11 @@ groups:
           runbook: docs/server/monitoring.md#quoratememberrepaired
 
       - alert: QuorateCertificateExpiring
-        expr: quorate_certificate_expiry_timestamp_seconds{job=~"quorate.*"} - time() < 14 * 86400
+        expr: quorate_certificate_expires_soon{job=~"quorate.*"} == 1
         labels:
           severity: warning
         annotations:
-          summary: "The {{ $labels.port }} certificate of {{ $labels.instance }} expires within 14 days."
+          summary: "A certificate of {{ $labels.instance }} expires soon ({{ $labels.port }} port, {{ $labels.certificate }})."
           runbook: docs/server/monitoring.md#quoratecertificateexpiring
 
       # Lock and Campaign wait for other clients, so they also time out in a healthy cluster.

@@ -148,6 +148,14 @@ void EventLog::plain_text_connection(const std::string& peer) {
   }
 }
 
+void EventLog::certificate_expiring(const tls::Expiry& expiry) {
+  log_.warn(expiry.remaining_seconds() < 0 ? Logger::Constant{"a certificate has expired"}
+                                           : Logger::Constant{"a certificate expires soon"},
+            {{"port", expiry.port},
+             {expiry.is_ca ? "ca" : "certificate", expiry.name},
+             {"advice", "renew it, because new connections fail after that date"}});
+}
+
 void EventLog::certificate_reload(const std::vector<tls::Reloader::Failure>& failures) {
   if (failures.empty()) {
     log_.info("reloaded the certificates");

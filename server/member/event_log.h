@@ -51,6 +51,7 @@ class EventLog {
   void rejected_connection(const std::string& peer, const std::string& reason);
   void plain_text_connection(const std::string& peer);
   void certificate_reload(const std::vector<tls::Reloader::Failure>& failures);
+  void certificate_expiring(const tls::Expiry& expiry);
 
  private:
   env::Env& env_;

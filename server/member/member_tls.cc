@@ -51,18 +51,13 @@ MemberTls::MemberTls(env::Env& env, env::Executor& loop, EventLog& events,
   if (!ports.empty()) {
     reloader_ =
         std::make_unique<tls::Reloader>(env, std::move(ports), std::chrono::minutes{1},
-                                        std::bind_front(&EventLog::certificate_reload, &events));
+                                        std::bind_front(&EventLog::certificate_reload, &events),
+                                        std::bind_front(&EventLog::certificate_expiring, &events));
   }
 }
 
-std::map<std::string, std::int64_t> MemberTls::certificate_expiry() const {
-  std::map<std::string, std::int64_t> times;
-  for (const auto& [name, port] : {std::pair{"client", client_port_}, {"peer", peer_port_}}) {
-    if (const auto time = port ? port->credentials().expiry() : std::nullopt) {
-      times[name] = *time;
-    }
-  }
-  return times;
+std::vector<tls::Expiry> MemberTls::expiries() const {
+  return reloader_ ? reloader_->expiries() : std::vector<tls::Expiry>{};
 }
 
 void MemberTls::request_reload() {

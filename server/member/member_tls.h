@@ -1,10 +1,8 @@
 // MemberTls: the TLS of a member's client port and peer port.
 #pragma once
 
-#include <cstdint>
-#include <map>
 #include <memory>
-#include <string>
+#include <vector>
 
 #include "env/executor.h"
 #include "env/tls/reloader.h"
@@ -24,8 +22,8 @@ class MemberTls {
   [[nodiscard]] tls::TlsPort* client_port() const { return client_port_.get(); }
   // Returns an empty layer if members connect without TLS.
   [[nodiscard]] const env::StreamLayer& peer_layer() const { return peer_layer_; }
-  // Returns Credentials::expiry() by the name of the port. Requires: called on the event loop.
-  [[nodiscard]] std::map<std::string, std::int64_t> certificate_expiry() const;
+  // Returns when the certificates in use expire. Thread-safe.
+  [[nodiscard]] std::vector<tls::Expiry> expiries() const;
   // Loads all certificate files again. Thread-safe.
   void request_reload();
 

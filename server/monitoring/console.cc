@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <map>
 #include <optional>
 #include <span>
@@ -150,6 +151,17 @@ void describe_repairs(quoratepb::MemberReport& report, const ServerStats::Values
   }
 }
 
+void describe_certificates(quoratepb::MemberReport& report, std::vector<tls::Expiry> expiries) {
+  std::erase_if(expiries, std::not_fn(&tls::Expiry::is_near));
+  if (!expiries.empty()) {
+    const tls::Expiry first = std::ranges::min(expiries, {}, &tls::Expiry::at);
+    quoratepb::ExpiringCertificate& expiring = *report.mutable_expiring_certificate();
+    expiring.set_port(first.port);
+    expiring.set_is_ca(first.is_ca);
+    expiring.set_remaining(static_cast<double>(first.remaining_seconds()));
+  }
+}
+
 void add_member_problems(OverviewResponse& overview) {
   for (const quoratepb::MemberOverview& each : overview.members()) {
     const std::uint64_t id = each.member().id();
@@ -168,6 +180,9 @@ void add_member_problems(OverviewResponse& overview) {
       add_problem(overview, Problem::DISK_LOW, id);
     } else if (each.report().memory_low()) {
       add_problem(overview, Problem::MEMORY_LOW, id);
+    }
+    if (each.report().has_expiring_certificate()) {
+      add_problem(overview, Problem::CERTIFICATE_EXPIRING, id);
     }
   }
 }
@@ -340,6 +355,7 @@ Console::Report Console::report(const Result<Status>& raft_status, std::uint32_t
   const StoreCondition condition = backend.store_condition();
   own.set_store_faulty(condition.is_faulty());
   own.set_store_under_repair(condition.is_rebuilding);
+  describe_certificates(own, values.resources.certificates);
   describe_repairs(own, values, context_.date());
   own.set_stopped(!raft_status || raft_status->at.stopped);
   if (raft_status) {

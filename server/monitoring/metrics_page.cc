@@ -119,13 +119,7 @@ void add_resources(PrometheusWriter& text, const ServerStats::Resources& resourc
   for (const auto& [disk, bytes] : resources.free_bytes) {
     text.add(static_cast<double>(bytes), label("disk", disk));
   }
-  if (!resources.certificate_expiry.empty()) {
-    text.begin("quorate_certificate_expiry_timestamp_seconds", MetricKind::kGauge,
-               "When the certificate of the client or peer port expires, in seconds since 1970.");
-  }
-  for (const auto& [port, time] : resources.certificate_expiry) {
-    text.add(static_cast<double>(time), label("port", port));
-  }
+  tls::add_metrics(text, resources.certificates);
 }
 
 void add_repairs(PrometheusWriter& text, const ServerStats::Values& values) {

@@ -15,6 +15,7 @@
 #include "base/histogram.h"
 #include "env/env.h"
 #include "env/mutex.h"
+#include "env/tls/expiry.h"
 #include "quorate/time.h"
 #include "quorate/types.h"
 #include "runtime/common/runtime_observer.h"
@@ -60,8 +61,8 @@ class ServerStats {
   };
   // The values that the member measures once a second.
   struct Resources {
-    std::map<std::string, std::uint64_t> free_bytes;         // of the disks of `store` and `log`
-    std::map<std::string, std::int64_t> certificate_expiry;  // by port, in seconds since 1970
+    std::map<std::string, std::uint64_t> free_bytes;  // of the disks of `store` and `log`
+    std::vector<tls::Expiry> certificates;
   };
   struct Values {
     Resources resources;

@@ -84,12 +84,12 @@ class ClientBase::Connector final : private PortConnection::Events {
       PortConnection::Events& events = *this;
       nodes_.ports.emplace_back(env_, events, nodes_.ports.size(), *address);
     }
-    const auto credentials = load_tls_files("tls", settings_.tls, kClientProtocol);
+    auto credentials = load_tls_files("tls", tls_files_, kClientProtocol);
     QUORATE_RETURN_IF_ERROR(credentials);
     if (addresses.empty()) {
       return invalid("addresses: empty; name the client ports of the nodes");
     }
-    layer_ = tls::layer_of(*credentials);
+    credentials_ = std::move(*credentials);
     return {};
   }
 
@@ -106,7 +106,12 @@ class ClientBase::Connector final : private PortConnection::Events {
     while (!schedule_.empty() && schedule_.begin()->first <= now) {
       const GroupId id = schedule_.begin()->second;
       ScheduledGroup& group = groups_.at(id);
-      schedule(id, group, group.calls.work(now));
+      const Instant next = group.calls.work(now);
+      const bool is_obsolete = group.calls.is_obsolete(now);
+      schedule(id, group, is_obsolete ? kNever : next);
+      if (is_obsolete) {
+        groups_.erase(id);
+      }
     }
     actor_->alarm(schedule_.empty() ? kNever : schedule_.begin()->first);
   }
@@ -156,8 +161,13 @@ class ClientBase::Connector final : private PortConnection::Events {
 
   // ---- The events of the connections
 
+  // Uses renewed TLS files. While they are incomplete, the previous ones stay in use.
   std::unique_ptr<env::Stream> connect(const env::Address& address) override {
-    return layer_.connect(actor_->connect(address), address);
+    if (credentials_ != nullptr &&
+        credentials_->current_file_versions() != credentials_->loaded_file_versions()) {
+      credentials_ = load_tls_files("tls", tls_files_, kClientProtocol).value_or(credentials_);
+    }
+    return tls::layer_of(credentials_).connect(actor_->connect(address), address);
   }
 
   void on_port_opened(std::size_t port) override {
@@ -187,8 +197,10 @@ class ClientBase::Connector final : private PortConnection::Events {
 
   const ClientSettings settings_;
   env::PosixEnv env_;
-  env::StreamLayer layer_;
-  ClientNodes nodes_;  // after the constructor, only for the actor
+  const TlsFiles tls_files_ = with_absolute_paths(settings_.tls);
+  // After the constructor, these two are only for the actor.
+  std::shared_ptr<const tls::Credentials> credentials_;  // null without TLS
+  ClientNodes nodes_;
   const Result<void> usable_;
   env::Mailbox<RemoteCall> new_calls_;
   env::Mailbox<GroupId> cancelled_;  // the groups of cancelled calls

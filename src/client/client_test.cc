@@ -8,6 +8,7 @@
 
 #include <array>
 #include <fstream>
+#include <mutex>
 #include <set>
 #include <sstream>
 
@@ -202,6 +203,33 @@ TEST_F(RemoteClientTest, APortWithTlsAcceptsOnlyClientsWithACertificate) {
   unprotected.tls = std::exchange(unprotected.client_port.tls, {});
   EXPECT_THAT(quorate::open<Account>(unprotected).error().message,
               HasSubstr("client_port.tls: empty"));
+}
+
+TEST_F(RemoteClientTest, AClientUsesRenewedFilesOnceTheyAreComplete) {
+  NodeOptions options = single_node();
+  options.client_port.tls = certificate_of("node");
+  std::string caller;
+  std::mutex mutex;
+  options.client_port.authorize = [&](const ClientCall& call) {
+    const std::scoped_lock lock{mutex};
+    caller = call.client;
+    return true;
+  };
+  const TlsFiles files = certificate_of("old");
+  const TlsFiles renewed = certificate_of("new");
+  const Client<Account> client{client_ports_, {.deadline = 5min, .tls = files}};
+  const auto caller_after_a_start = [&] {
+    const auto node = quorate::open<Account>(options);
+    options.start = Start::kAgain;
+    EXPECT_TRUE(node && client.call(GetBalance{}).get());
+    const std::scoped_lock lock{mutex};
+    return caller;
+  };
+  EXPECT_EQ(caller_after_a_start(), "old");
+  std::filesystem::rename(renewed.certificate, files.certificate);
+  EXPECT_EQ(caller_after_a_start(), "old");
+  std::filesystem::rename(renewed.key, files.key);
+  EXPECT_EQ(caller_after_a_start(), "new");
 }
 
 // Eve knows every byte that Ann has sent. Her node has no TLS, so that the test can send any bytes.

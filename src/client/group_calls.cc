@@ -59,7 +59,13 @@ Instant GroupCalls::work(Instant now) {
   }
   const bool can_time_out = waits_for(current_) && !has_no_timeout_;
   silent_at_ = can_time_out ? std::min(silent_at_, now + response_timeout_) : kNever;
-  return std::min({next_deadline_, silent_at_, begin_at_,
+  const auto may_respond = [this](const auto& port) { return port.awaits_response_for(group_); };
+  const bool is_idle = calls_.empty() && std::ranges::none_of(nodes_.ports, may_respond);
+  idle_since_ = is_idle ? std::min(idle_since_, now) : kNever;
+  // A lost connection can end the last requests without an event for this group.
+  const Instant next_idle_check =
+      calls_.empty() ? std::min(idle_since_, now) + kSessionLifetime : kNever;
+  return std::min({next_deadline_, silent_at_, begin_at_, next_idle_check,
                    paused_waits_.empty() ? kNever : paused_waits_.begin()->first});
 }
 

@@ -75,6 +75,11 @@ class GroupCalls {
   [[nodiscard]] bool waits_for(std::size_t port) const {
     return port == current_ && (unanswered_ > 0 || is_blocked_);
   }
+  // Returns whether this object can be destroyed, because no call has used it for so long that its
+  // session has expired.
+  [[nodiscard]] bool is_obsolete(Instant now) const {
+    return idle_since_ <= now - kSessionLifetime;
+  }
   void on_response(std::size_t port, const RequestOrigin& origin, Outcome outcome, Instant now);
   // Begins a new attempt. `leader` is the hint of the current node.
   void use_next_node(const std::string& why, Instant now, NodeId leader = kNoNode);
@@ -110,6 +115,7 @@ class GroupCalls {
   std::uint64_t last_number_ = 0;
   Instant next_deadline_ = kNever;  // no call has an earlier deadline
   std::set<std::pair<Instant, std::uint64_t>> paused_waits_;
+  Instant idle_since_ = kNever;  // since when there is no call, and no response can arrive
   std::optional<Session> session_;
   bool has_session_ended_ = false;
 

@@ -37,6 +37,7 @@ class GroupCallsTest : public ::testing::Test, private PortConnection::Events {
     calls_.work(now_);
   }
   void pass(Duration time) { calls_.work(now_ += time); }
+  [[nodiscard]] bool is_obsolete() const { return calls_.is_obsolete(now_); }
   // Answers the oldest unanswered request, and returns it.
   Sent answer(const Outcome& outcome) {
     const Sent request = sent_.at(0);
@@ -102,6 +103,21 @@ TEST_F(GroupCallsTest, OldHintsDoNotKeepAGroupFromTheOtherNodes) {
   }
   EXPECT_THAT(ports, ::testing::ElementsAre(0, 1, 1, 0, 2, 0));
   EXPECT_EQ(sent_.at(0).port, 3U);
+}
+
+TEST_F(GroupCallsTest, AGroupIsForgottenOnlyWhenNoResponseCanArriveAndItsSessionHasExpired) {
+  call(ClientRequestKind::kQuery);
+  pass(kFirstResponseTimeout);  // the group repeats the request at the next node
+  pass(kPauseBetweenRounds);
+  answer(done_at({}));
+  ASSERT_EQ(outcomes_.size(), 1U);
+  pass(kSessionLifetime);
+  EXPECT_FALSE(is_obsolete());
+  answer(done_at({}));
+  pass(kSessionLifetime - 1s);
+  EXPECT_FALSE(is_obsolete());
+  pass(1s);
+  EXPECT_TRUE(is_obsolete());
 }
 
 TEST_F(GroupCallsTest, AGroupWithoutALeaderSendsOneRequestAtATime) {

@@ -53,7 +53,9 @@ void PortConnection::line_received(net::Frame frame) {
     return;
   }
   const RequestOrigin origin = unanswered_.extract(response->number).mapped();
-  --unanswered_by_group_[origin.group];
+  if (--unanswered_by_group_[origin.group] == 0) {
+    unanswered_by_group_.erase(origin.group);
+  }
   silent_since_ = unanswered_.empty() ? kNever : env_.now();
   events_.on_port_response(port_, origin, std::move(*response));
 }

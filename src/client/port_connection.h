@@ -50,6 +50,9 @@ class PortConnection final : private net::FrameStream::Owner {
   // Returns whether the group can send a request now. If not, an event that concerns this group
   // will follow. So a group never waits for the responses of other groups.
   [[nodiscard]] bool has_room_for(GroupId group) const;
+  [[nodiscard]] bool awaits_response_for(GroupId group) const {
+    return unanswered_by_group_.contains(group);
+  }
   // Sends a request, after it has set its number. Requires: has_room_for() its group.
   void send(ClientRequest request, const RequestOrigin& origin);
   // Treats the connection as lost if it has been silent for kMaxResponseTimeout.

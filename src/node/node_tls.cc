@@ -23,6 +23,17 @@ tls::TlsOptions tls_options_of(const TlsFiles& files, const std::string& protoco
 
 }  // namespace
 
+TlsFiles with_absolute_paths(TlsFiles files) {
+  for (std::string* path : {&files.certificate, &files.key, &files.trusted_ca}) {
+    std::error_code error;
+    const auto absolute = std::filesystem::absolute(*path, error);
+    if (!error && !path->empty()) {
+      *path = absolute.string();
+    }
+  }
+  return files;
+}
+
 Result<std::shared_ptr<const tls::Credentials>> load_tls_files(const std::string& field,
                                                                const TlsFiles& files,
                                                                const std::string& protocol) {
@@ -58,14 +69,7 @@ NodeTls::~NodeTls() {
 Result<env::StreamLayer> NodeTls::open(const std::string& field, TlsFiles files,
                                        const std::string& protocol) {
   QUORATE_ASSERT(reloader_ == nullptr);
-  // Makes the paths absolute, because the program may change its working directory.
-  for (std::string* path : {&files.certificate, &files.key, &files.trusted_ca}) {
-    std::error_code error;
-    const auto absolute = std::filesystem::absolute(*path, error);
-    if (!error && !path->empty()) {
-      *path = absolute.string();
-    }
-  }
+  files = with_absolute_paths(std::move(files));
   // A node has no revocation list, so it reloads all of its files or none.
   const auto load = [=](const tls::Credentials* /*previous*/) {
     return load_tls_files(field, files, protocol);
@@ -82,10 +86,22 @@ Result<env::StreamLayer> NodeTls::open(const std::string& field, TlsFiles files,
     loop_.post([this, peer, why] { log_rejection(peer, why); });
   };
   const auto port = std::make_shared<tls::TlsPort>(*credentials, std::move(options));
+  const char* const name = protocol == kPeerProtocol ? "peer" : "client";
   reloader_ = std::make_unique<tls::Reloader>(
-      env_, std::vector<tls::Reloader::Port>{{field, port, *credentials, load}},
-      std::chrono::seconds{1}, std::bind_front(&NodeTls::log_reload, this));
+      env_, std::vector<tls::Reloader::Port>{{name, port, *credentials, load}},
+      std::chrono::seconds{1}, std::bind_front(&NodeTls::log_reload, this),
+      std::bind_front(&NodeTls::log_expiry, this));
   return port->layer();
+}
+
+std::vector<tls::Expiry> NodeTls::expiries() const {
+  return reloader_ != nullptr ? reloader_->expiries() : std::vector<tls::Expiry>{};
+}
+
+void NodeTls::log_expiry(const tls::Expiry& expiry) {
+  log_(field_ + (expiry.is_ca ? ": the CA " : ": the certificate ") + expiry.name +
+       (expiry.remaining_seconds() < 0 ? ", has expired" : ", expires soon") +
+       "; replace its file, because new connections fail after that date");
 }
 
 // Logs at most one rejection per second, so that an attacker cannot fill the log.

@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "base/result.h"
 #include "env/executor.h"
@@ -17,6 +18,9 @@ namespace quorate {
 // The protocol between nodes, for ALPN.
 inline constexpr const char* kPeerProtocol = "quorate";
 
+// Returns the files with absolute paths, because the program may change its working directory
+// before they are read again.
+TlsFiles with_absolute_paths(TlsFiles files);
 // Reads the files. Returns null if none of them is set. `field` names the option in errors. Both
 // sides of a connection must name the same `protocol`.
 Result<std::shared_ptr<const tls::Credentials>> load_tls_files(const std::string& field,
@@ -25,7 +29,7 @@ Result<std::shared_ptr<const tls::Credentials>> load_tls_files(const std::string
 
 class NodeTls {
  public:
-  // Receives the results of reloads and the reasons of rejections, on the event loop.
+  // Receives the results of reloads, warnings and the reasons of rejections, on the event loop.
   using Log = std::function<void(const std::string&)>;
 
   NodeTls(env::Env& env, Log log);
@@ -36,8 +40,11 @@ class NodeTls {
   // describes the arguments. The caller must not call this function twice.
   Result<env::StreamLayer> open(const std::string& field, TlsFiles files,
                                 const std::string& protocol);
+  // Returns when the certificates in use expire. Thread-safe.
+  [[nodiscard]] std::vector<tls::Expiry> expiries() const;
 
  private:
+  void log_expiry(const tls::Expiry& expiry);
   void log_rejection(const std::string& peer, const std::string& why);
   void log_reload(const std::vector<tls::Reloader::Failure>& failures);
 

@@ -515,22 +515,23 @@ tests:
     alert_rule_test:
       - {alertname: QuorateMemberRepaired, eval_time: 20m, exp_alerts: []}
 
-  - name: QuorateCertificateExpiring fires if 13 days remain
+  - name: QuorateCertificateExpiring fires for a CA
     interval: 1m
     input_series:
-      - {series: 'quorate_certificate_expiry_timestamp_seconds{job="quorate", instance="a", port="peer"}', values: '1123200x20'}
+      - {series: 'quorate_certificate_expires_soon{job="quorate", instance="a", port="peer", certificate="ca"}', values: '1x20'}
     alert_rule_test:
       - alertname: QuorateCertificateExpiring
         eval_time: 20m
         exp_alerts:
-          - exp_labels: {severity: warning, job: quorate, instance: a, port: peer}
+          - exp_labels: {severity: warning, job: quorate, instance: a, port: peer, certificate: ca}
             exp_annotations:
-              summary: The peer certificate of a expires within 14 days.
+              summary: A certificate of a expires soon (peer port, ca).
               runbook: docs/server/monitoring.md#quoratecertificateexpiring
-  - name: QuorateCertificateExpiring does not fire if 15 days remain
+  - name: QuorateCertificateExpiring does not fire for a short life alone
     interval: 1m
     input_series:
-      - {series: 'quorate_certificate_expiry_timestamp_seconds{job="quorate", instance="a", port="peer"}', values: '1296000x20'}
+      - {series: 'quorate_certificate_expiry_timestamp_seconds{job="quorate", instance="a", port="peer", certificate="own"}', values: '7200x20'}
+      - {series: 'quorate_certificate_expires_soon{job="quorate", instance="a", port="peer", certificate="own"}', values: '0x20'}
     alert_rule_test:
       - {alertname: QuorateCertificateExpiring, eval_time: 20m, exp_alerts: []}
 

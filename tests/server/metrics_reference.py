@@ -27,7 +27,7 @@ how to collect them. Some of them [differ in detail from etcd's](../server/diffe
 - A histogram consists of the series `NAME_bucket` (with the label `le`), `NAME_sum` and `NAME_count`.
 - The labels `Local`, `Remote`, `From` and `To` contain ids, as `etcdctl member list` prints them.
 - `grpc_server_handling_seconds` needs the flag `--metrics extensive`.
-- `quorate_certificate_expiry_timestamp_seconds` exists only for ports with TLS.
+- The metrics `quorate_certificate_*` exist only for ports with TLS.
 - The series for a peer or for a type of request appear when they are first used.
 - While a member is fenced or the disk of its store is full, it omits the values that it reads from
   the store, such as the size, the quota and the revisions.

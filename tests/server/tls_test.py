@@ -377,6 +377,28 @@ def test_a_revocation_closes_only_the_revoked_clients_watch(pki):
         member.wait_for_log(f"{own.pem}: the certificate has expired")
 
 
+def test_a_member_warns_in_the_last_part_of_the_life_of_a_certificate_or_its_ca(quorate, pki, folder):
+    old_ca, ca = Certificate(folder, "old-ca", days=(-3000, 20)), Certificate(folder, "new-ca", days=(-1, 3000))
+    trusted = types.SimpleNamespace(pem=folder / "both.pem")
+    trusted.pem.write_bytes(old_ca.pem.read_bytes() + ca.pem.read_bytes())
+    own = ca.issue("ageing", hosts=LOCAL, days=(-360, 5.5))
+
+    with pki.running(*own.flags(trusted, "--peer-"), tls=("peer",)) as member:
+        def expect(text, own_warns, ca_warns):
+            until(lambda: text in " ".join(output_of(quorate, "top", "--once", f"--endpoints={member.client_url}").split()), text)
+            for kind, warns in (("own", own_warns), ("ca", ca_warns)):
+                assert member.metric(f'quorate_certificate_expires_soon{{port="peer",certificate="{kind}"}}') == warns
+            assert '"health":"true"' in member.page("/health")
+
+        expect("expires in 5 d", 1, 0)
+        member.wait_for_log("a certificate expires soon")
+        ca.issue("ageing", hosts=LOCAL, days=(-3 / 24, 1 / 24))  # a short life, and a CA that is only a leftover
+        expect("The cluster is healthy", 0, 0)
+        old_ca.issue("ageing", hosts=LOCAL, days=(-1, 300))
+        expect("The peer CA of", 0, 1)
+        until(lambda: member.log().count("a certificate expires soon") == 2, "each certificate is reported once")
+
+
 def test_a_bad_file_does_not_prevent_the_reload_of_others(pki):
     peer = pki.ca.issue("peer")
     with pki.running(*pki.own.flags(pki.ca), f"--client-crl-file={pki.ca.revoke()}",

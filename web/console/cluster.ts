@@ -22,6 +22,7 @@ export interface Report {
   lags?: Record<string, string>;
   samples?: Sample[];
   repairs?: { kind: string; age?: number; reason?: string }[];
+  expiring_certificate?: { port: string; is_ca?: boolean; remaining?: number };
 }
 export interface LeaderChange {
   term: string;

@@ -15,6 +15,19 @@ import {
 import { formatBytes, formatDuration, formatKeyCount, formatNumber, formatTime, hexOf } from "./format";
 import { button, note, table, type View } from "./view";
 
+function describeExpiry(id: string | undefined, name: string): string {
+  const report = overview.members?.find((each) => each.member.ID === id)?.report;
+  const { port, is_ca: isCa, remaining = 0 } = report?.expiring_certificate ?? { port: "" };
+  const subject = say(
+    `The ${port} ${isCa ? "CA" : "certificate"} of ${name}`,
+    `${name} 的${port === "peer" ? "对等" : "客户端"}${isCa ? " CA " : ""}证书`,
+  );
+  const time = formatDuration(remaining);
+  return remaining < 0
+    ? subject + say(" has expired.", "已过期。")
+    : subject + say(` expires in ${time}.`, `将在 ${time}后过期。`);
+}
+
 // Returns a problem and its remedy.
 function describeProblem({ kind, member }: Problem): [string, string] {
   const name = nameOf(member ?? "0");
@@ -103,6 +116,10 @@ function describeProblem({ kind, member }: Problem): [string, string] {
     MEMORY_LOW: [
       say(`The index of ${name} is outgrowing its memory budget.`, `${name} 的索引即将超出内存预算。`),
       say("Compact the history, or add memory.", "请压缩历史，或增加内存。"),
+    ],
+    CERTIFICATE_EXPIRING: [
+      describeExpiry(member, name),
+      say("Renew it, because new connections fail after its expiry.", "请续期，过期后将无法建立新连接。"),
     ],
   };
   return texts[kind];

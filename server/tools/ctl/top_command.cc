@@ -69,7 +69,10 @@ std::string format_age(double seconds) {
   if (whole < 120) {
     return fmt::format("{} s", whole);
   }
-  return whole < 7200 ? fmt::format("{} min", whole / 60) : fmt::format("{} h", whole / 3600);
+  if (whole < 7200) {
+    return fmt::format("{} min", whole / 60);
+  }
+  return whole < 172'800 ? fmt::format("{} h", whole / 3600) : fmt::format("{} d", whole / 86'400);
 }
 
 // Returns the name of a member, or its id if it has not started or was removed.
@@ -84,6 +87,20 @@ std::string member_name(const OverviewResponse& overview, std::uint64_t id) {
 
 bool is_down(const OverviewResponse& overview) {
   return !overview.problems().empty() && overview.problems(0).kind() == Problem::NO_QUORUM;
+}
+
+std::string expiry_text(const OverviewResponse& overview, std::uint64_t id) {
+  quoratepb::ExpiringCertificate expiring;
+  for (const MemberOverview& each : overview.members()) {
+    if (each.member().id() == id) {
+      expiring = each.report().expiring_certificate();
+    }
+  }
+  return fmt::format(
+      "The {} {} of {} {}. Renew it, because new connections fail after its expiry.",
+      printable(expiring.port()), expiring.is_ca() ? "CA" : "certificate",
+      member_name(overview, id),
+      expiring.remaining() < 0 ? "has expired" : "expires in " + format_age(expiring.remaining()));
 }
 
 // Returns a text that describes the problem and its remedy.
@@ -134,6 +151,8 @@ std::string problem_text(const OverviewResponse& overview, const Problem& proble
       return fmt::format(
           "The index of {} is outgrowing its memory budget. Compact the history, or add memory.",
           member);
+    case Problem::CERTIFICATE_EXPIRING:
+      return expiry_text(overview, problem.member());
     default:
       return "The server reports a problem that this version does not know. Upgrade `quorate`.";
   }

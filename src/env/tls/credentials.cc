@@ -369,19 +369,6 @@ Result<void> check_key_permissions(const std::string& path) {
   return {};
 }
 
-std::optional<std::int64_t> Credentials::expiry() const {
-  std::optional<std::int64_t> first;
-  for (const SSL_CTX* context : {accepting_.get(), connecting_.get()}) {
-    const X509* certificate = context != nullptr ? SSL_CTX_get0_certificate(context) : nullptr;
-    std::tm end{};
-    if (certificate != nullptr && ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1) {
-      const std::int64_t seconds = ::timegm(&end);
-      first = std::min(first.value_or(seconds), seconds);
-    }
-  }
-  return first;
-}
-
 std::string Credentials::current_file_versions() const {
   std::string text;
   for (const std::string* file :
@@ -438,6 +425,8 @@ Result<std::shared_ptr<const Credentials>> Credentials::load(TlsOptions options)
     SSL_CTX_set_verify(loaded->connecting_.get(), SSL_VERIFY_PEER, nullptr);
   }
   QUORATE_RETURN_IF_ERROR(loaded->load_revoked());
+  loaded->expiries_ = expiries_of(std::array{loaded->accepting_.get(), loaded->connecting_.get()},
+                                  !from.trusted_ca.empty());
   return std::shared_ptr<const Credentials>{loaded};
 }
 

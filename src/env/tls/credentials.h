@@ -11,6 +11,7 @@
 
 #include "base/result.h"
 #include "env/tls/certificates.h"
+#include "env/tls/expiry.h"
 
 namespace quorate::tls {
 
@@ -69,9 +70,7 @@ class Credentials {
   [[nodiscard]] Result<void> check_client_address(SSL& connection, const std::string& peer) const;
   // Returns the user that the certificate of the client names, or an empty string.
   [[nodiscard]] std::string user_of(SSL& connection) const;
-  // Returns when the first of the own certificates expires, in seconds since 1970, or nullopt if
-  // there is none.
-  [[nodiscard]] std::optional<std::int64_t> expiry() const;
+  [[nodiscard]] const std::vector<Expiry>& expiries() const { return expiries_; }
 
   // Returns a text that changes when one of the files is replaced or modified.
   [[nodiscard]] std::string current_file_versions() const;
@@ -101,6 +100,7 @@ class Credentials {
   std::string protocols_;  // in the format of ALPN
   Context accepting_;
   Context connecting_;
+  std::vector<Expiry> expiries_;
   std::vector<std::unique_ptr<X509_CRL, Deleter>> revoked_;
 };
 
