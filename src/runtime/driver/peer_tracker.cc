@@ -83,6 +83,7 @@ void PeerTracker::on_connect_failed(NodeId peer) {
   if (!context_.campaigns_early || lost_at == unreachable_.end() || lost_at->second == kNever) {
     return;
   }
+  std::erase_if(suspected_leaders_, [this](const auto& it) { return !groups_.contains(it.first); });
   for (Replica* replica : groups_.all()) {
     const BasicStatus at = replica->raft().basic_status();
     const std::pair leadership{peer, at.term};

@@ -186,16 +186,17 @@ void TcpPeerTransport::add_reported_address(NodeId peer, const env::Address& add
   set_peer_addresses(peer, std::move(candidates));
 }
 
-// Saves the known peers and sends them to all nodes, because a node was added.
+// Saves the known peers and sends them to the connected nodes, because a node was added.
 void TcpPeerTransport::share_known_peers() {
-  settings_.remember(known_peers_.text());
+  std::string text = known_peers_.text();
+  const Bytes body = Bytes::copy_of(std::string_view{text});
+  settings_.remember(std::move(text));
   for (const NodeId node : known_peers_.nodes()) {
-    send_known_peers(node);
+    send_known_peers(node, body);
   }
 }
 
-void TcpPeerTransport::send_known_peers(NodeId peer) {
-  const Bytes text = Bytes::copy_of(std::string_view{known_peers_.text()});
+void TcpPeerTransport::send_known_peers(NodeId peer, const Bytes& text) {
   transport_.send(peer, Channel::kControl, kKnownPeersFrame, text, true);
 }
 
@@ -213,7 +214,7 @@ void TcpPeerTransport::on_known_peers(NodeId peer, const Bytes& text) {
 
 void TcpPeerTransport::connected(NodeId peer, Channel channel, Incarnation /*incarnation*/) {
   if (channel == Channel::kControl) {
-    send_known_peers(peer);
+    send_known_peers(peer, Bytes::copy_of(std::string_view{known_peers_.text()}));
     events_.connected(peer);
   }
 }

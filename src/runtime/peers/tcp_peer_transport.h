@@ -74,7 +74,7 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
   void add_reported_address(NodeId peer, const env::Address& address);
   void set_peer_addresses(NodeId node, std::vector<env::Address> candidates);
   void share_known_peers();
-  void send_known_peers(NodeId peer);
+  void send_known_peers(NodeId peer, const Bytes& text);
   void on_known_peers(NodeId peer, const Bytes& text);
 
   env::Env& env_;

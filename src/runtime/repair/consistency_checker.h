@@ -77,6 +77,11 @@ class ConsistencyChecker {
   // Returns the first entry after which this member was found to differ from another one, or 0. If
   // `members` is set, only nodes in this configuration count.
   [[nodiscard]] Index diverged_at(GroupId group, const Configuration* members = nullptr) const;
+  // Deletes the hashes and results of a group that has left this node.
+  void forget(GroupId group) {
+    const MutexLock lock{mutex_};
+    groups_.erase(group);
+  }
 
  private:
   struct ComparedMember {

@@ -178,11 +178,15 @@ void Snapshotter::on_delete_older_snapshots(const SnapshotterTask& task,
   }
 }
 
-// Deletes the snapshots of a removed group. If the node stops first, its next start deletes them.
+// Deletes the snapshots of a removed group, and their folder. The next start deletes what remains
+// because the node stops, or because a snapshot is still being copied.
 void Snapshotter::on_remove_group(const SnapshotterTask& task, RemoveGroupTask& remove) {
   transfers_.erase(task.group);
   DeleteOlderSnapshots all{{Index{raft::kEndOfCounts}, Term{}}};
   on_delete_older_snapshots(task, all);
+  if (const auto left = snapshots_.list(task.group); left && left->empty()) {
+    static_cast<void>(snapshots_.remove_group(task.group));
+  }
   remove.done(done_at({}));
 }
 
