@@ -49,6 +49,10 @@ struct NodeEvent {
     // The leader `node` has handed over, because the other members commit much faster without it.
     // `text` has the symptom and the measured delays (docs/library/slow.md#a-sick-leader).
     kSickLeader,
+    // The state machine has applied nothing for five seconds, or lags so far that this replica
+    // accepts no more entries (docs/library/operate.md#a-state-machine-is-slow-or-hangs).
+    kStalled,
+    kCaughtUp,  // the state machine keeps up again after kStalled
   };
   Kind kind = Kind::kNote;
   GroupId group;  // 0 if the event is about the whole node

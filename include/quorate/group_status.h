@@ -20,13 +20,14 @@ struct PeerProgress {
   bool voter = false;  // false for a learner
 };
 
-// The state of a group on this node. The node takes part only in a healthy group.
+// Whether a group works on this node.
 enum class Health : std::uint8_t {
   kHealthy,        // this node takes part in the group
   kFenced,         // this node takes no part, and must be repaired or replaced (see `trouble`)
   kMachineFailed,  // the state machine has failed (see `trouble`)
   kDiskFailed,     // the disk has failed, which affects all groups of the node
   kInternalError,  // a bug in Quorate has stopped the group on this node
+  kStalled,        // the state machine hangs or is too slow; this ends when it keeps up again
 };
 QUORATE_API const char* describe(Health health);
 

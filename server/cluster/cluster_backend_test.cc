@@ -84,7 +84,7 @@ TEST_F(ClusterBackendTest, AStallIsNotLoggedIfAFullDiskExplainsIt) {
   logging_settings.observers.push_back(&log);
   ClusterBackend logging_backend{env, loop, std::move(logging_settings)};
   RuntimeObserver& observer = logging_backend;
-  const RuntimeEvent stall{.message = "nothing is applied", .topic = RuntimeEvent::Topic::kStall};
+  const RuntimeEvent stall{.message = "nothing is applied", .kind = NodeEvent::Kind::kStalled};
   observer.on_runtime_event(stall);
   EXPECT_EQ(log.events, 1);
   logging_backend.stats().store_full(true);

@@ -20,6 +20,7 @@ Severity RuntimeLog::choose_severity(const RuntimeEvent& event) const {
     case NodeEvent::Kind::kPeerDown:
     case NodeEvent::Kind::kDiskFull:
     case NodeEvent::Kind::kSickLeader:
+    case NodeEvent::Kind::kStalled:
     case NodeEvent::Kind::kNote:
       return Severity::kWarn;
     case NodeEvent::Kind::kFenced:

@@ -174,10 +174,10 @@ Result<NodeOptions> node_options(const quorate_node_config& config) {
 
 namespace {
 
-static_assert(static_cast<std::uint32_t>(NodeEvent::Kind::kSickLeader) + 1 ==
-              QUORATE_EVENT_SICK_LEADER);
+static_assert(static_cast<std::uint32_t>(NodeEvent::Kind::kCaughtUp) + 1 ==
+              QUORATE_EVENT_CAUGHT_UP);
 static_assert(static_cast<std::uint32_t>(NodeEvent::Kind::kFenced) + 1 == QUORATE_EVENT_FENCED);
-static_assert(static_cast<std::uint32_t>(Health::kInternalError) == QUORATE_HEALTH_INTERNAL_ERROR);
+static_assert(static_cast<std::uint32_t>(Health::kStalled) == QUORATE_HEALTH_STALLED);
 static_assert(kMaxCommandBytes == QUORATE_MAX_COMMAND_BYTES);
 
 quorate_status status_of_refusal(Refusal why) {

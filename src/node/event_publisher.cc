@@ -60,7 +60,7 @@ std::optional<Health> health_after(Kind kind) {
 bool concerns_a_problem(Kind kind) {
   return health_after(kind) || kind == Kind::kDiskFull || kind == Kind::kDiskHasSpace ||
          kind == Kind::kDiverged || kind == Kind::kRemoved || kind == Kind::kSickLeader ||
-         kind == Kind::kNote;
+         kind == Kind::kStalled || kind == Kind::kCaughtUp || kind == Kind::kNote;
 }
 
 }  // namespace
@@ -69,6 +69,13 @@ void EventPublisher::remember(const NodeEvent& event) {
   if (const auto health = health_after(event.kind)) {
     const MutexLock lock{mutex_};
     troubles_[event.group] = {*health, *health == Health::kHealthy ? std::string{} : event.text};
+    stalls_.erase(event.group);  // a repair starts a new replica
+  } else if (event.kind == Kind::kStalled) {
+    const MutexLock lock{mutex_};
+    stalls_[event.group] = event.text;
+  } else if (event.kind == Kind::kCaughtUp) {
+    const MutexLock lock{mutex_};
+    stalls_.erase(event.group);
   }
 }
 
@@ -80,12 +87,14 @@ EventPublisher::Trouble EventPublisher::trouble_of(GroupId group) const {
       return found->second;
     }
   }
-  return {};
+  const auto stall = stalls_.find(group);
+  return stall != stalls_.end() ? Trouble{Health::kStalled, stall->second} : Trouble{};
 }
 
 void EventPublisher::forget_trouble(GroupId group) {
   const MutexLock lock{mutex_};
   troubles_.erase(group);
+  stalls_.erase(group);
 }
 
 std::vector<GroupId> EventPublisher::fenced() const {
@@ -230,6 +239,8 @@ const char* describe(Health health) {
       return "disk_failed";
     case Health::kInternalError:
       return "poisoned";
+    case Health::kStalled:
+      return "stalled";
   }
   return "?";
 }
@@ -278,6 +289,10 @@ const char* describe(NodeEvent::Kind kind) {
       return "awake";
     case Kind::kSickLeader:
       return "sick_leader";
+    case Kind::kStalled:
+      return "stalled";
+    case Kind::kCaughtUp:
+      return "caught_up";
   }
   return "?";
 }

@@ -30,7 +30,7 @@ class EventPublisher final : public RuntimeObserver, public CommandObserver {
   enum class RequestKind : std::uint8_t { kCommand, kRead, kOther, kWait };
   static constexpr std::size_t kRequestKinds = 4;
   static constexpr std::size_t kFates = 4;
-  static constexpr std::size_t kEvents = 21;
+  static constexpr std::size_t kEvents = 23;
 
   struct TimedRequest {
     RequestKind what = RequestKind::kOther;
@@ -78,7 +78,7 @@ class EventPublisher final : public RuntimeObserver, public CommandObserver {
     return sick_leaders_;
   }
 
-  // The reason why this node does not take part in a group, if there is one.
+  // The reason why a group does not work on this node, if there is one.
   struct Trouble {
     Health health = Health::kHealthy;
     std::string text;
@@ -150,6 +150,8 @@ class EventPublisher final : public RuntimeObserver, public CommandObserver {
   SickLeaders sick_leaders_ QUORATE_GUARDED_BY(mutex_);
   std::map<GroupId, Trouble> troubles_
       QUORATE_GUARDED_BY(mutex_);  // group 0 stands for the whole node
+  // The texts of kStalled. They are kept apart, so that a stall neither hides nor clears a failure.
+  std::map<GroupId, std::string> stalls_ QUORATE_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorate

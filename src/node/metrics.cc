@@ -74,8 +74,8 @@ struct Gauge {
 
 constexpr std::array kGauges{
     Gauge{"quorate_group_health",
-          "0 if this node takes part in the group. Otherwise 1: fenced, 2: the state machine has "
-          "failed, 3: the disk has failed, 4: a bug.",
+          "0 if the group works on this node. Otherwise 1: fenced, 2: the state machine has "
+          "failed, 3: the disk has failed, 4: a bug, 5: the state machine hangs or is too slow.",
           [](const GroupStatus& g) { return static_cast<std::uint64_t>(g.health); }},
     Gauge{"quorate_group_is_leader", "1 if this node leads the group.",
           [](const GroupStatus& g) { return std::uint64_t{g.role == Role::kLeader}; }},
@@ -100,12 +100,14 @@ constexpr std::array kGauges{
 }  // namespace
 
 std::string metrics_text(NodeId node, const EventPublisher& publisher,
-                         const std::vector<GroupStatus>& groups) {
+                         const std::vector<GroupStatus>& groups,
+                         const std::vector<tls::Expiry>& certificates) {
   PrometheusWriter text;
   const std::string self = label("node", std::to_string(node.value()));
   add_requests(text, self, publisher);
   add_times(text, self, publisher);
   add_events(text, self, publisher);
+  tls::add_metrics(text, certificates, self + ",");
   for (const Gauge& gauge : kGauges) {
     text.begin(gauge.name, MetricKind::kGauge, gauge.help);
     for (const GroupStatus& group : groups) {

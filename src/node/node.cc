@@ -140,7 +140,7 @@ Future<Result<std::string>> Node::metrics() const {
     const auto& node = node_or_closed(implementation_);
     node->statuses([done, node](const Result<std::vector<GroupStatus>>& all) {
       done(all.transform([&](const std::vector<GroupStatus>& groups) {
-        return metrics_text(node->id(), node->publisher(), groups);
+        return metrics_text(node->id(), node->publisher(), groups, node->certificate_expiries());
       }));
     });
   });

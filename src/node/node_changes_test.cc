@@ -1,6 +1,7 @@
 // Tests how a program changes members, leaders, snapshots and groups.
 #include <gmock/gmock.h>
 
+#include <openssl/pem.h>
 #include <sys/stat.h>
 
 #include <filesystem>
@@ -81,6 +82,49 @@ TEST_F(ApiTest, NodesWithCertificatesAcceptOnlyEachOther) {
   options.tls = {};
   options.tls.certificate = "own.pem";
   EXPECT_THAT(open(options).error().message, HasSubstr("tls: set the certificate, the key and"));
+}
+
+// Returns the self-signed certificate with a life of a year, of which one day remains.
+std::string with_one_day_left(const tls::KeyPair& pair) {
+  constexpr int kDay = 24 * 3600;
+  const std::unique_ptr<BIO, decltype(&BIO_free)> text{BIO_new(BIO_s_mem()), BIO_free};
+  BIO_puts(text.get(), (pair.certificate + pair.key).c_str());
+  X509* const certificate = PEM_read_bio_X509(text.get(), nullptr, nullptr, nullptr);
+  EVP_PKEY* const key = PEM_read_bio_PrivateKey(text.get(), nullptr, nullptr, nullptr);
+  X509_gmtime_adj(X509_getm_notBefore(certificate), -364L * kDay);
+  X509_gmtime_adj(X509_getm_notAfter(certificate), kDay);
+  X509_sign(certificate, key, EVP_sha256());
+  PEM_write_bio_X509(text.get(), certificate);
+  X509_free(certificate);
+  EVP_PKEY_free(key);
+  std::string pem(BIO_ctrl_pending(text.get()), '\0');
+  BIO_read(text.get(), pem.data(), static_cast<int>(pem.size()));
+  return pem;
+}
+
+TEST_F(ApiTest, ANodeWarnsBeforeItsCaExpiresButStaysHealthy) {
+  const tls::KeyPair ca = tls::create_ca("old CA", 10).value();
+  const tls::KeyPair own = tls::create_certificate(ca, {.common_name = "node", .days = 1}).value();
+  members_ = {new_member(1)};
+  NodeOptions options = options_of(members_[0], Start::kNewCluster);
+  options.tls = {directory_ / "own.pem", directory_ / "own.pem", directory_ / "ca.pem"};
+  std::ofstream{options.tls.key} << own.certificate << own.key;
+  ::chmod(options.tls.key.c_str(), 0600);
+  std::ofstream{options.tls.trusted_ca} << with_one_day_left(ca);
+  const auto warning = std::make_shared<std::promise<std::string>>();
+  options.on_event = [warning](const NodeEvent& event) {
+    if (event.text.find("expires soon") != std::string::npos) {
+      warning->set_value(event.text);
+    }
+  };
+  auto warned = warning->get_future();
+  const auto opened = open(options);
+  ASSERT_TRUE(opened.has_value()) << opened.error().message;
+  EXPECT_THAT(warned.get(), HasSubstr("tls: the CA 'old CA', valid until"));
+  const std::string metrics = opened->metrics().get().value();
+  EXPECT_THAT(metrics, HasSubstr(R"(expires_soon{node="1",port="peer",certificate="ca"} 1)"));
+  EXPECT_THAT(metrics, HasSubstr(R"(expires_soon{node="1",port="peer",certificate="own"} 0)"));
+  EXPECT_EQ(opened->group().status().get()->health, Health::kHealthy);
 }
 
 TEST_F(ApiTest, ANodeReportsWhyItRejectsAConnection) {

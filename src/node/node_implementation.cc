@@ -425,7 +425,15 @@ bool NodeImplementation::is_fresh(GroupId group, std::chrono::milliseconds max_s
          std::chrono::ceil<std::chrono::milliseconds>(env_.now() - found->second) <= max_staleness;
 }
 
+std::vector<tls::Expiry> NodeImplementation::certificate_expiries() const {
+  std::vector<tls::Expiry> all = peer_tls_->expiries();
+  const std::vector<tls::Expiry> of_clients = client_tls_->expiries();
+  all.insert(all.end(), of_clients.begin(), of_clients.end());
+  return all;
+}
+
 void NodeImplementation::forget(GroupId group) {
+  comparison_->forget(group);
   publisher_->forget_trouble(group);
   const MutexLock lock{groups_mutex_};
   fresh_at_.erase(group);

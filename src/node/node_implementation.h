@@ -68,6 +68,8 @@ class NodeImplementation : public std::enable_shared_from_this<NodeImplementatio
   // its log (rule 12).
   [[nodiscard]] GroupStatus status_of(GroupId group, const Status* status,
                                       std::uint32_t available_version = 0) const;
+  // Requires: the node is open, as it is during the answer to a request.
+  [[nodiscard]] std::vector<tls::Expiry> certificate_expiries() const;
 
   // Calls `use` with the runtime. Returns false if the node is closed.
   template <class Use>

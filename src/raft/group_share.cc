@@ -55,7 +55,7 @@ void GroupShare::compact_through(Index last) {
   }
 }
 
-void GroupShare::pause_until_applied() { core_.paused_until = core_.log.applied().next(); }
+void GroupShare::pause_until_applied(Index index) { core_.paused_until = index; }
 
 bool GroupShare::is_paused() const { return core_.is_paused(); }
 

@@ -55,9 +55,9 @@ class GroupShare {
   // Options::compaction_tail. The entries after a snapshot that a peer receives still stay. Call
   // Raft::collect() afterwards.
   void compact_through(Index last);
-  // Lets the log grow no further until the state machine has applied another entry. A leader then
-  // refuses commands, and a follower accepts only the entries that a new leader needs.
-  void pause_until_applied();
+  // Lets the log grow no further until the state machine has applied the entry at `index`. A leader
+  // then refuses commands, and a follower accepts only the entries that a new leader needs.
+  void pause_until_applied(Index index);
   [[nodiscard]] bool is_paused() const;
   // Returns the highest commit index that a leader has sent with entries. It sends only to members.
   [[nodiscard]] Index member_at() const;

@@ -502,7 +502,7 @@ TEST(SpeedTester, AVoterConfirmsAWriteOnlyAfterASync) {
 
 TEST(SpeedTester, AMemberThatRefusesEntriesTakesNoPart) {
   Member member = following();
-  member.share().pause_until_applied();
+  member.share().pause_until_applied(Index{100});
   member.hear(2, 1, SpeedTest{10'000, 1s});
   member.hear(3, 1, TestWrite{7, Bytes::copy_of(std::string_view{"padding"})});
   member.pass(100ms);

@@ -157,7 +157,9 @@ typedef enum quorate_event_kind QUORATE_C_ENUM {
   QUORATE_EVENT_MEMBERS = 18,            // the members of the group have changed
   QUORATE_EVENT_QUIESCENT = 19,          // the group is idle, and sends no heartbeats
   QUORATE_EVENT_AWAKE = 20,              // the group is no longer quiescent
-  QUORATE_EVENT_SICK_LEADER = 21         // `node` has handed over, because the others are faster
+  QUORATE_EVENT_SICK_LEADER = 21,        // `node` has handed over, because the others are faster
+  QUORATE_EVENT_STALLED = 22,            // the state machine hangs, or is too slow
+  QUORATE_EVENT_CAUGHT_UP = 23           // the state machine keeps up again
 } quorate_event_kind;
 
 // Reports what happens inside a node, for logs, metrics and alerts.
@@ -354,7 +356,8 @@ typedef enum quorate_health QUORATE_C_ENUM {
   QUORATE_HEALTH_FENCED = 1,          // this node has lost entries; see `trouble`
   QUORATE_HEALTH_MACHINE_FAILED = 2,  // the state machine has failed; see `trouble`
   QUORATE_HEALTH_DISK_FAILED = 3,     // the disk has failed, which affects all groups of the node
-  QUORATE_HEALTH_INTERNAL_ERROR = 4   // a bug in Quorate has stopped the group on this node
+  QUORATE_HEALTH_INTERNAL_ERROR = 4,  // a bug in Quorate has stopped the group on this node
+  QUORATE_HEALTH_STALLED = 5          // the state machine hangs or is too slow; see `trouble`
 } quorate_health;
 
 // The state of a group on this node.

@@ -27,7 +27,9 @@ struct DriverLimits {
   // applies separately to the mailbox, to the reads that wait for the applier, and to the
   // commands of each group that the applier has not received.
   std::size_t max_requests = 65536;
-  std::uint64_t max_command_bytes = 64U << 20U;  // the limit for all waiting commands together
+  // The limit for the commands in the mailbox, for those that wait for a leader, and for those that
+  // one leader has not answered (command_router.h).
+  std::uint64_t max_command_bytes = 64U << 20U;
   // The limits of a batch of commands (command_batch.h). A larger command is a batch of its own.
   std::size_t max_batch_commands = 1024;
   std::uint64_t max_batch_bytes = 1U << 20U;
@@ -39,7 +41,8 @@ struct DriverLimits {
 };
 
 // How long a group without automatic snapshots keeps a snapshot at least, so that another member
-// can begin to fetch it. The next flush also waits, because it would replace the snapshot.
+// can begin to fetch it. Until one has fetched it, the next flush also waits, because it would
+// replace the snapshot.
 inline constexpr Duration kSnapshotLifetime = std::chrono::seconds{20};
 
 struct SnapshotPolicy {

@@ -29,7 +29,6 @@ struct RuntimeEvent {
   enum class Topic : std::uint8_t {
     kProblem,
     kConnectFailed,  // `node` does not accept connections, perhaps because it has not started yet
-    kStall,          // the state machine applies nothing (ApplyStallDetector)
     kProgress,       // a step of normal work, which programs do not receive
     kSnapshotSent,   // a step of normal work, which a larger log might have avoided
   };

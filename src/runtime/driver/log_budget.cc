@@ -17,54 +17,26 @@ void LogBudget::on_old_entries_found(OldEntriesFound& found) {
     groups_.schedule(*replica);
     if (old.is_worth_snapshot) {
       waiting_.push_back(old);
+      replica->pause_until_applied(std::min(old.last, replica->raft().basic_status().committed));
     }
   }
   std::ranges::stable_sort(waiting_, {}, &wal::OldEntries::bytes);
   request_snapshots();
-  pause_stuck_replicas(found.groups);
+  pause_stuck_replicas();
 }
 
-// Pauses the replicas with many entries that have applied nothing since the last report, although
-// committed entries have waited in the old segments. A restore can take longer than the leader
-// keeps its entries, so a replica that restores continues. Otherwise, it might never catch up.
-void LogBudget::pause_stuck_replicas(const std::vector<wal::OldEntries>& groups) {
-  const std::map<GroupId, Index> before = std::exchange(applied_, {});
-  for (const wal::OldEntries& old : groups) {
-    if (Replica* replica = groups_.find(old.group)) {
-      const BasicStatus at = replica->raft().basic_status();
-      applied_.emplace(old.group, at.applied);
-      const auto earlier = before.find(old.group);
-      if (old.is_worth_snapshot && at.applied < std::min(old.last, at.committed) &&
-          earlier != before.end() && earlier->second == at.applied) {
-        pause(*replica);
-      }
-    }
-  }
-  // Each further stuck replica would otherwise add its own three quarters of the budget.
-  const auto is_paused = [](Replica* it) { return !it->poisoned() && it->share().is_paused(); };
-  if (std::ranges::any_of(groups_.all(), is_paused)) {
-    for (Replica* replica : groups_.all()) {
-      if (replica->is_stuck()) {
-        pause(*replica);
-      }
-    }
-  }
-}
-
-void LogBudget::pause(Replica& replica) {
-  const BasicStatus at = replica.raft().basic_status();
-  if (replica.poisoned() || at.stopped || replica.is_restoring() || replica.share().is_paused()) {
+// If one replica is paused, also pauses those that apply nothing. Each of them would otherwise keep
+// another three quarters of the budget in use.
+void LogBudget::pause_stuck_replicas() {
+  if (std::ranges::none_of(groups_.all(), &Replica::is_paused)) {
     return;
   }
-  replica.share().pause_until_applied();
-  groups_.schedule(replica);
-  log_note(context_.observer, replica.id(),
-           "the log is near its budget, so this replica accepts no more entries until its state "
-           "machine applies again",
-           {{"applied", at.applied.value()},
-            {"advice",
-             "if the state machine has failed or hangs, the group has one copy less until you "
-             "repair or replace this replica"}});
+  for (Replica* replica : groups_.all()) {
+    if (replica->is_stuck() && !replica->is_paused()) {
+      replica->pause_until_applied(replica->raft().basic_status().applied.next());
+      groups_.schedule(*replica);
+    }
+  }
 }
 
 void LogBudget::on_disk_space_needed() {
@@ -88,7 +60,7 @@ void LogBudget::request_snapshots() {
 // Otherwise, a state machine that lags would be delayed by a snapshot for each new segment.
 void LogBudget::request_snapshot(const wal::OldEntries& old) {
   const GroupId group = old.group;
-  if (unfinished_.contains(group) || gate_.write_rejection_for(group)) {
+  if (unfinished_.contains(group) || gate_.rejection_for(group)) {
     return;
   }
   const Replica& replica = *groups_.find(group);
@@ -108,7 +80,9 @@ void LogBudget::request_snapshot(const wal::OldEntries& old) {
   const auto done = [&inbox = context_.inbox, on_ended](const Outcome& /*outcome*/) {
     inbox.post(CallFunction{on_ended});
   };
-  replica.request_snapshot(reaching, done, turn_, /*is_for_log_budget=*/true);
+  // A snapshot may fail, but a flush that fails on a full disk would stop the state machine.
+  const bool may_flush = !gate_.write_rejection_for(group);
+  replica.request_snapshot(may_flush ? reaching : Index{}, done, turn_, /*is_for_log_budget=*/true);
 }
 
 }  // namespace quorate

@@ -6,12 +6,11 @@
 // deletes an entry. If a group has few entries or cannot take a snapshot, the log copies its
 // entries to the newest segment (wal.h), so that this group keeps no space of other groups in use.
 //
-// A replica whose state machine has failed or hangs cannot give up any entry. When its unapplied
-// entries reach the oldest segments, it accepts no more until it applies again.
+// A replica cannot give up an entry before it has applied it. So when its unapplied entries reach
+// the oldest segments, it accepts no more until it has applied these (ADR 44).
 #pragma once
 
 #include <cstddef>
-#include <map>
 #include <set>
 #include <vector>
 
@@ -32,8 +31,7 @@ class LogBudget {
   void on_disk_space_needed();
 
  private:
-  void pause_stuck_replicas(const std::vector<wal::OldEntries>& groups);
-  void pause(Replica& replica);
+  void pause_stuck_replicas();
   void request_snapshots();
   void request_snapshot(const wal::OldEntries& old);
 
@@ -42,7 +40,6 @@ class LogBudget {
   GroupTable& groups_;
   const RequestGate& gate_;
 
-  std::map<GroupId, Index> applied_;      // at the last report, for the groups in this report
   std::vector<wal::OldEntries> waiting_;  // the group with the most bytes is the last one
   std::set<GroupId> unfinished_;          // the groups whose snapshot or flush has not ended
   // Those of them that were requested since the last report. Only these delay further requests, so

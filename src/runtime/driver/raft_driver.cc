@@ -338,6 +338,9 @@ void RaftDriver::on_snapshot_offer(NodeId from, SnapshotOffer& offer) {
 
 void RaftDriver::on_snapshot_piece_request(NodeId from, SnapshotPieceRequest& request) {
   context_.workers.post_to_reader({request.snapshot.group, SendSnapshotPiece{from, request}});
+  if (request.size == 0 && groups_.contains(request.snapshot.group)) {
+    turn_.applier.push_back({request.snapshot.group, SnapshotFetched{}});
+  }
 }
 
 void RaftDriver::on_snapshot_piece(NodeId from, SnapshotPiece& piece) {
@@ -427,7 +430,7 @@ void RaftDriver::stop_all(const std::string& why) {
   for (Replica* replica : groups_.all()) {
     replica->abandon(why);
   }
-  forwarder_.expire(kNever);
+  forwarder_.abandon(why);
   while (retries_.due_at() != kNever) {
     retry_waiting();  // refuses the requests, because this node is stopping
   }

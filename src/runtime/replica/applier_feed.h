@@ -23,11 +23,11 @@ class ApplierFeed {
   // Returns whether the applier has begun to restore the newest snapshot.
   [[nodiscard]] bool has_begun_restore() const { return has_begun_restore_ && *has_begun_restore_; }
 
-  // Returns true when a stall begins. Must be called in each turn, and at next_stall_check(). A
-  // state machine that has ended does not count as stalled.
-  bool check_stall(const BasicStatus& at, bool has_ended, Instant now) {
+  // Updates is_stalled(). Must be called in each turn, and at next_stall_check(). A state machine
+  // that has ended does not count as stalled.
+  void check_stall(const BasicStatus& at, bool has_ended, Instant now) {
     const bool should_apply = !has_ended && !at.stopped;
-    return stall_detector_.check(should_apply ? at.committed : at.applied, at.applied, now);
+    stall_detector_.check(should_apply ? at.committed : at.applied, at.applied, now);
   }
   [[nodiscard]] bool is_stalled() const { return stall_detector_.is_stalled(); }
   [[nodiscard]] Instant next_stall_check() const { return stall_detector_.next_check(); }

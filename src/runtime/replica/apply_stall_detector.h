@@ -12,21 +12,18 @@ namespace quorate {
 
 class ApplyStallDetector {
  public:
-  // Returns true once when the state machine has made no progress for kTooLong. Must be called when
-  // an index changes, and at next_check().
-  bool check(Index committed, Index applied, Instant now) {
+  // Updates is_stalled(). Must be called when an index changes, and at next_check().
+  void check(Index committed, Index applied, Instant now) {
     constexpr Duration kTooLong = std::chrono::seconds{5};
     const bool has_progressed = std::exchange(applied_, applied) != applied;
     if (has_progressed || applied >= committed || (next_check_ == kNever && !is_stalled_)) {
       next_check_ = applied < committed ? now + kTooLong : kNever;
       is_stalled_ = false;
     }
-    if (now < next_check_) {
-      return false;
+    if (next_check_ <= now) {
+      next_check_ = kNever;
+      is_stalled_ = true;
     }
-    next_check_ = kNever;
-    is_stalled_ = true;
-    return true;
   }
   [[nodiscard]] bool is_stalled() const { return is_stalled_; }
   [[nodiscard]] Instant next_check() const { return next_check_; }

@@ -7,28 +7,29 @@ namespace {
 
 using std::chrono::seconds;
 
-TEST(ApplyStallDetector, IsReportedIfCommittedEntriesAreNotApplied) {
-  ApplyStallDetector detector;
-  const Instant begin{};
-  EXPECT_FALSE(detector.check(Index{9}, Index{7}, begin));
-  EXPECT_FALSE(detector.check(Index{9}, Index{7}, begin + seconds{4}));
-  EXPECT_FALSE(detector.is_stalled());
-  EXPECT_TRUE(detector.check(Index{10}, Index{7}, begin + seconds{5}));
-  EXPECT_FALSE(detector.check(Index{10}, Index{7}, begin + seconds{20})) << "it is reported once";
-  EXPECT_TRUE(detector.is_stalled());
+class ApplyStallDetectorTest : public ::testing::Test {
+ protected:
+  bool is_stalled(std::uint64_t committed, std::uint64_t applied, int second) {
+    detector_.check(Index{committed}, Index{applied}, Instant{} + seconds{second});
+    return detector_.is_stalled();
+  }
+  ApplyStallDetector detector_;
+};
 
-  EXPECT_FALSE(detector.check(Index{10}, Index{8}, begin + seconds{21}));
-  EXPECT_FALSE(detector.is_stalled());
+TEST_F(ApplyStallDetectorTest, AStallLastsFromTheFifthSecondToTheNextAppliedEntry) {
+  EXPECT_FALSE(is_stalled(9, 7, 0));
+  EXPECT_FALSE(is_stalled(9, 7, 4));
+  EXPECT_TRUE(is_stalled(10, 7, 5));
+  EXPECT_TRUE(is_stalled(10, 7, 20));
+  EXPECT_FALSE(is_stalled(10, 8, 21));
 }
 
-TEST(ApplyStallDetector, IsNotReportedIfTheMachineIsSlowOrIdle) {
-  ApplyStallDetector detector;
+TEST_F(ApplyStallDetectorTest, ASlowOrIdleMachineIsNotStalled) {
   for (int second = 0; second < 20; ++second) {
-    const Index applied{7U + static_cast<unsigned>(second) / 4};
-    EXPECT_FALSE(detector.check(Index{100}, applied, Instant{} + seconds{second}));
+    EXPECT_FALSE(is_stalled(100, 7U + static_cast<unsigned>(second) / 4, second));
   }
   for (int second = 20; second < 40; ++second) {
-    EXPECT_FALSE(detector.check(Index{100}, Index{100}, Instant{} + seconds{second}));
+    EXPECT_FALSE(is_stalled(100, 100, second));
   }
 }
 

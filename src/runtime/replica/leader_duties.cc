@@ -97,14 +97,15 @@ LeaderDuties::Request LeaderDuties::expire_command_timer(const Raft& raft, Drive
 }
 
 // Transfers the leadership, because the leader's heartbeats would otherwise keep the clients at a
-// member that cannot answer them. The successor must have applied more entries than this member.
-// Otherwise, a command that blocks all members would cause elections for ever.
+// member that cannot answer them. The successor must have applied the whole backlog with which this
+// member got stuck. Otherwise, members that are all slow or blocked would take turns for ever.
 LeaderDuties::Request LeaderDuties::hand_over_while_stuck(const Raft& raft, Instant now) {
   if (now < next_stuck_handover_) {
     return std::nullopt;
   }
-  const NodeId successor = best_successor(
-      raft, {.must_be_responsive = true, .min_applied = raft.basic_status().applied.next()});
+  const Index needed = std::max(committed_when_stuck_, raft.basic_status().applied.next());
+  const NodeId successor =
+      best_successor(raft, {.must_be_responsive = true, .min_applied = needed});
   if (successor == kNoNode) {
     next_stuck_handover_ = now + kProgressCheckInterval;
     return std::nullopt;

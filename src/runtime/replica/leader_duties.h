@@ -1,7 +1,7 @@
 // LeaderDuties: decides which requests a leader makes by itself. The leader
 //
-// - transfers the leadership if its state machine has stalled or failed, or a voter has a higher
-// priority,
+// - transfers the leadership if its state machine does not keep up, or a voter has a higher
+//   priority,
 // - promotes the learners that have caught up, and
 // - appends a command when a timer of the state machine expires.
 //
@@ -32,7 +32,7 @@ class LeaderDuties {
 
   // Calls `submit` with each request that is due. `submit` must pass the request to the core at
   // once, because the next duty depends on its effect. A member that does not lead has no requests.
-  // `is_stuck` is true while the state machine has stalled or failed.
+  // `is_stuck` is Replica::is_stuck().
   template <class Submit>
   void perform(const Raft& raft, const CommandAdmission& admission, bool is_stuck, DriverTurn& turn,
                Submit submit) {
@@ -41,6 +41,9 @@ class LeaderDuties {
         submit(*request);
       }
     };
+    if (is_stuck && !is_stuck_) {
+      committed_when_stuck_ = raft.basic_status().committed;
+    }
     is_stuck_ = is_stuck;
     if (is_stuck) {
       submit_if_any(hand_over_while_stuck(raft, turn.now));
@@ -76,6 +79,7 @@ class LeaderDuties {
 
   bool is_stuck_ = false;
   bool has_learners_to_promote_ = false;
+  Index committed_when_stuck_;
   Instant next_stuck_handover_ = Instant::min();
   Instant next_promotion_ = Instant::min();
   Instant round_began_ = Instant::min();  // when the promotion round began (see promote_learners)

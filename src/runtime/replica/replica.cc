@@ -52,15 +52,6 @@ void report_if_vote_or_rejection(RuntimeObserver* observer, GroupId group, const
   }
 }
 
-void report_stall(RuntimeObserver* observer, GroupId group, Index applied) {
-  const std::string advice =
-      "unless it restores a large snapshot, check whether its disk hangs, or its thread is blocked";
-  report_event(observer, {.message = "the state machine has applied nothing for a while",
-                          .fields = {{"applied", applied.value()}, {"advice", advice}},
-                          .group = group,
-                          .topic = RuntimeEvent::Topic::kStall});
-}
-
 }  // namespace
 
 Replica::Replica(GroupId id, Raft raft, std::shared_ptr<FlightRecorder> history,
@@ -135,6 +126,9 @@ void Replica::turn(DriverTurn& turn, const std::function<void()>& submit_command
   WaitingRequests& requests = pending_work().requests;
   turn.output.clear();
   turn.encoded.clear();
+  if (is_paused() && is_restoring()) {
+    share().pause_until_applied(Index{});
+  }
   turn.event_queues.each(std::exchange(events_, {}),
                          [&](ReplicaEvent& pending) { step(pending, turn); });
   if (due) {
@@ -146,9 +140,7 @@ void Replica::turn(DriverTurn& turn, const std::function<void()>& submit_command
   }
   const BasicStatus at = core_.raft().basic_status();
   requests.expire(at, turn.now);
-  if (feed_.check_stall(at, end_reason_ != nullptr, turn.now)) {
-    report_stall(observer_, id_, at.applied);
-  }
+  check_stall(at, turn.now);
   duties_.perform(raft(), admission_, is_stuck(), turn,
                   [&](ReplicaEvent& request) { step(request, turn); });
   const OutputMark mark{turn.output};
@@ -166,6 +158,23 @@ void Replica::turn(DriverTurn& turn, const std::function<void()>& submit_command
   }
   if (wake_at() == kNever && pending_work_->empty()) {
     pending_work_.reset();  // saves memory, because most groups are idle
+  }
+}
+
+// Returns whether the state machine works on a snapshot, which no longer waits for its turn. That
+// can take longer than the leader keeps the later entries, so a paused replica might never catch
+// up.
+bool Replica::is_restoring() const {
+  return raft().basic_status().restoring && end_reason_ == nullptr && feed_.has_begun_restore();
+}
+
+void Replica::check_stall(const BasicStatus& at, Instant now) {
+  feed_.check_stall(at, end_reason_ != nullptr, now);
+  if (observer_ != nullptr && !at.stopped && !poisoned()) {
+    const Stall stall = is_paused()          ? Stall::kPaused
+                        : feed_.is_stalled() ? Stall::kAppliesNothing
+                                             : Stall::kNone;
+    reporter_.report_stall(*observer_, id_, at, stall, share().member_at());
   }
 }
 
@@ -506,13 +515,14 @@ void Replica::update_configuration() {
   }
 }
 
-bool Replica::is_stuck() {
-  return feed_.is_stalled() || end_reason_ != nullptr || (!poisoned() && share().is_paused());
+void Replica::pause_until_applied(Index index) {
+  const BasicStatus at = raft().basic_status();
+  if (at.applied < index && !at.stopped && !poisoned() && !is_restoring()) {
+    share().pause_until_applied(index);
+  }
 }
 
-bool Replica::is_restoring() const {
-  return raft().basic_status().restoring && end_reason_ == nullptr && feed_.has_begun_restore();
-}
+bool Replica::is_stuck() { return feed_.is_stalled() || end_reason_ != nullptr || is_paused(); }
 
 std::size_t Replica::waiting() const {
   return pending_work_ == nullptr ? 0 : pending_work_->requests.proposals().size();

@@ -114,10 +114,12 @@ class Replica {
     return is_fenced_ ? end_reason_.get() : nullptr;
   }
 
-  // Returns whether the state machine has failed, or has applied nothing for too long.
+  // Accepts no entries until the state machine has applied the one at `index`, or begins a restore.
+  // The caller must schedule the replica.
+  void pause_until_applied(Index index);
+  [[nodiscard]] bool is_paused() { return !poisoned() && share().is_paused(); }
+  // Returns whether the replica is paused, or its state machine has failed or applies nothing.
   [[nodiscard]] bool is_stuck();
-  // Returns whether the state machine works on a snapshot, which no longer waits for its turn.
-  [[nodiscard]] bool is_restoring() const;
   // Returns whether end() was called.
   [[nodiscard]] bool has_ended() const { return end_reason_ != nullptr; }
   // Returns how many proposals wait until the applier receives their entries.
@@ -166,6 +168,8 @@ class Replica {
   void fence(const std::string& why, DriverTurn& turn);
   void handle_answers(ReplicaEvent& pending, RequestId current, DriverTurn& turn);
   PendingWork& pending_work();
+  [[nodiscard]] bool is_restoring() const;
+  void check_stall(const BasicStatus& at, Instant now);
   void carry_out(DriverTurn& turn);
   void send(Message& message, DriverTurn& turn);
   void report_applied_while_quiescent(const BasicStatus& at, DriverTurn& turn);

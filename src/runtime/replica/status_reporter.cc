@@ -20,6 +20,35 @@ std::string advice_for(Symptom symptom) {
 
 }  // namespace
 
+void StatusReporter::report_stall_change(RuntimeObserver& observer, GroupId group,
+                                         Index applied) const {
+  const RuntimeEvent::Field index{"applied", applied.value()};
+  switch (stall_) {
+    case Stall::kNone:
+      report_event(&observer, NodeEvent::Kind::kCaughtUp, group, "the state machine keeps up again",
+                   {index});
+      break;
+    case Stall::kAppliesNothing:
+      report_event(&observer, NodeEvent::Kind::kStalled, group,
+                   "the state machine has applied nothing for a while",
+                   {index,
+                    {"advice",
+                     "unless it restores a large snapshot, check whether its disk hangs, or its "
+                     "thread is blocked"}});
+      break;
+    case Stall::kPaused:
+      report_event(
+          &observer, NodeEvent::Kind::kStalled, group,
+          "the log is full of unapplied entries, so this replica accepts no more entries "
+          "until its state machine catches up",
+          {index,
+           {"advice",
+            "the group has one copy less meanwhile, so stop no other member, and check why "
+            "this state machine is slow, hangs or has failed"}});
+      break;
+  }
+}
+
 void StatusReporter::report_if_sick_leader(RuntimeObserver& observer, GroupId group,
                                            const Raft& raft, StateChange what) {
   if (what == StateChange::kSteppedDownSick || what == StateChange::kLeaderWasSick) {

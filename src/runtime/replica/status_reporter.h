@@ -1,6 +1,8 @@
 // StatusReporter: reports the changes of a group since the previous turn to the observer.
 #pragma once
 
+#include <algorithm>
+#include <cstdint>
 #include <span>
 #include <utility>
 
@@ -8,6 +10,9 @@
 #include "runtime/common/runtime_observer.h"
 
 namespace quorate {
+
+// How far a state machine is behind, from the best to the worst case.
+enum class Stall : std::uint8_t { kNone, kAppliesNothing, kPaused };
 
 class StatusReporter {
  public:
@@ -34,7 +39,24 @@ class StatusReporter {
     }
   }
 
+  // Reports when a stall begins or gets worse. A slow replica is paused again and again, so its
+  // stall ends only when it has applied all that the group had committed during the last pause.
+  // `leader_commit` is the highest commit index that a leader has sent.
+  void report_stall(RuntimeObserver& observer, GroupId group, const BasicStatus& at, Stall stall,
+                    Index leader_commit) {
+    if (stall != Stall::kNone) {
+      stalled_until_ = std::max(at.committed, leader_commit);
+    }
+    const bool has_caught_up =
+        stall == Stall::kNone && stall_ != stall && (at.applied >= stalled_until_ || at.removed);
+    if (stall > stall_ || has_caught_up) {
+      stall_ = stall;
+      report_stall_change(observer, group, at.applied);
+    }
+  }
+
  private:
+  void report_stall_change(RuntimeObserver& observer, GroupId group, Index applied) const;
   static void report_if_sick_leader(RuntimeObserver& observer, GroupId group, const Raft& raft,
                                     StateChange what);
 
@@ -42,6 +64,8 @@ class StatusReporter {
   Term ready_term_;   // the term of the last event kLeaderReady
   Index committed_;
   Index applied_;
+  Index stalled_until_;
+  Stall stall_ = Stall::kNone;  // the worst one since the state machine last kept up
 };
 
 }  // namespace quorate

@@ -239,8 +239,10 @@ struct HashEnded {
 struct TakeSnapshot {
   LogPosition newest;
   Done done;
-  Index reaching;                  // see RequestSnapshotTask
-  bool is_for_log_budget = false;  // a group without automatic snapshots is then only flushed
+  Index reaching;  // see RequestSnapshotTask
+  // A group without automatic snapshots is then only flushed. If `reaching` is 0, it only reports
+  // what it has persisted by itself.
+  bool is_for_log_budget = false;
 };
 // Takes a new snapshot in place of one that is corrupt or was deleted.
 struct RemakeSnapshot {
@@ -248,6 +250,8 @@ struct RemakeSnapshot {
 };
 // Deletes the files of the newest snapshot if the group takes no automatic snapshots.
 struct ExpireSnapshot {};
+// Reports that another member has all files of a snapshot, so that flushes need not wait for it.
+struct SnapshotFetched {};
 // Replaces SnapshotPolicy::after_bytes for one group.
 struct SetSnapshotInterval {
   std::uint64_t bytes = 0;
@@ -255,7 +259,8 @@ struct SetSnapshotInterval {
 struct ApplierTask {
   GroupId group;
   std::variant<ApplyBatch, RestoreSnapshot, RunQuery, SnapshotEnded, HashEnded, TakeSnapshot,
-               RemakeSnapshot, ExpireSnapshot, SetSnapshotInterval, RemoveGroupTask>
+               RemakeSnapshot, ExpireSnapshot, SnapshotFetched, SetSnapshotInterval,
+               RemoveGroupTask>
       what;
 };
 

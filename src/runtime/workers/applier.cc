@@ -146,6 +146,7 @@ void Applier::handle(ApplierTask& task, GroupState& state) {
                         [&](HashEnded& it) { on_hash_ended(group, state, it); },
                         [&](TakeSnapshot& it) { on_take_snapshot(group, state, it); },
                         [&](ExpireSnapshot&) { on_expire_snapshot(group, state); },
+                        [&](SnapshotFetched&) { state.next_flush = {}; },
                         [&](SetSnapshotInterval& it) { set_snapshot_interval(state, it.bytes); },
                         [&](RemoveGroupTask& it) { state.removal = std::move(it); },
                         [&](RemakeSnapshot& it) { on_remake_snapshot(group, state, it); }},
@@ -491,6 +492,9 @@ void Applier::on_take_snapshot(GroupId group, GroupState& state, TakeSnapshot& t
     return;
   }
   if (const auto begun = begin_snapshot(group, state); !begun) {
+    if (take.is_for_log_budget) {  // on a full disk, the request comes once a second
+      state.next_snapshot = env_.now() + kSnapshotRetryDelay;
+    }
     take.done(refused(Refusal::kInvalid, begun.error().message));
     return;
   }
@@ -590,12 +594,16 @@ void Applier::begin_flush(GroupId group, GroupState& state, Index reaching, cons
 }
 
 // A flush delays the commands of its group. So it is omitted if the state machine has persisted
-// the entry at `reaching` by itself. Returns the last durable entry, or 0 after an error.
+// the entry at `reaching` by itself, or if `reaching` is 0. Returns the last durable entry, or 0
+// after an error.
 Index Applier::flush(GroupId group, GroupState& state, Index reaching) {
   StateMachine& machine = *state.open_machine.machine;
   state.last_flush_due = state.open_machine.at.last.index;
   auto at = persisted_state(machine);
   if (at && (at->last.index < reaching || !knows_members(*at))) {
+    if (reaching == Index{}) {
+      return {};
+    }
     const auto flushed = call_user_code("flush()", [&] { return machine.flush(); });
     at = flushed.and_then([&] { return persisted_state(machine); });
   }

@@ -69,7 +69,7 @@ TEST_F(SickLeaders, EachNodeNamesTheMemberAndTheEvidence) {
     EXPECT_THAT(events[0].text,
                 ::testing::ContainsRegex("member n1, symptom disk, delay [0-9]+ ms, "
                                          "delay-without-it [0-9]+ ms"));
-    EXPECT_THAT(metrics_text(id, cluster_->node(id).publisher(), {}),
+    EXPECT_THAT(metrics_text(id, cluster_->node(id).publisher(), {}, {}),
                 ::testing::HasSubstr(R"(member="1",symptom="disk"} 1)"));
   }
 }
