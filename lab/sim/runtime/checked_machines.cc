@@ -82,6 +82,9 @@ class CheckedMachines::Checked final : public StateMachine,
       if (group_ == kSimulatedGroup) {
         all_.on_apply_(batch);
       }
+      for (std::size_t i = 0; i < batch.size() && is_slow_side_group(); ++i) {
+        host_.busy(node_.side_delay);
+      }
       return inner_->apply(batch, position, results).and_then([&] { return fail_if_broken(); });
     });
   }
@@ -124,6 +127,9 @@ class CheckedMachines::Checked final : public StateMachine,
     while (group_ == kSimulatedGroup && node_.hangs && host_.up()) {
       host_.busy(kRestoreStep);
     }
+  }
+  [[nodiscard]] bool is_slow_side_group() const {
+    return group_ == kSideGroups.front() && node_.side_delay > Duration{0} && host_.up();
   }
   Result<void> fail_if_broken() {
     if (group_ != kSimulatedGroup || !node_.is_broken) {
@@ -178,6 +184,13 @@ void CheckedMachines::add_to(Faults& faults, World& world) {
     delay = fault.random.between(Duration{1000}, Duration{50'000});
     world.after(fault.length, [&delay] { delay = Duration{0}; });
   });
+  // With one apply thread, a slow replica would delay the main group beyond its time limits.
+  if (setup_.side_groups && setup_.apply_threads > 1) {
+    faults.add("slow replica", 4, [this](Faults::Fault& fault) {
+      nodes_[fault.victim->index()].side_delay =
+          fault.random.between(kRestoreStep, 6 * kRestoreStep);
+    });
+  }
   if (setup_.priorities) {
     faults.add("hanging state machine", 2, [this, &world](Faults::Fault& fault) {
       const std::size_t i = fault.victim->index();
@@ -210,7 +223,7 @@ void CheckedMachines::repair(World& world, std::size_t machine) {
 void CheckedMachines::heal(World& world) {
   is_healed_ = true;
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
-    nodes_[i].delay = Duration{0};
+    nodes_[i].delay = nodes_[i].side_delay = Duration{0};
     nodes_[i].hangs = false;
     repair(world, i);
   }

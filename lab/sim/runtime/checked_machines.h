@@ -48,6 +48,7 @@ class CheckedMachines {
   class Checked;
   struct NodeState {
     Duration delay{0};         // how long the main group needs for a batch or a restore
+    Duration side_delay{0};    // how long the first side group needs for each command
     std::size_t applying = 0;  // the running calls that count against `apply_threads`
     bool hangs = false;
     bool is_broken = false;

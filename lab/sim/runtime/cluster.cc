@@ -174,7 +174,7 @@ class Run {
       node.value()->create(kGroup, members_, [](const Outcome&) {});
     }
     if (setup_.side_groups) {
-      create_side_groups(*node.value(), members_);
+      create_side_groups(*node.value(), options.id, members_);
     }
     return std::make_unique<NodeProgram>(options.id, std::move(node.value()), observer_);
   }

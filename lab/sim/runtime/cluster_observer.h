@@ -63,6 +63,9 @@ class ClusterObserver final : public RuntimeObserver {
   }
   void on_event(const NodeEvent& event) override {
     RuntimeObserver::on_event(event);
+    if (event.kind == NodeEvent::Kind::kStalled) {
+      ++counts_["stalled replica"];
+    }
     if (event.kind == NodeEvent::Kind::kFenced && event.group == kSimulatedGroup &&
         event.node != kNoNode && traces_json()) {
       trace_note(event.node, "fenced");

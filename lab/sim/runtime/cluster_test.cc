@@ -204,10 +204,14 @@ TEST(Cluster, UnderFaultsGroupsShareTinyBudgets) {
   Counts counts = run_seeds(4, [](std::uint64_t seed) {
     ClusterSetup setup = setup_of(seed);
     setup.side_groups = true;
+    setup.through_leader = true;
+    setup.apply_threads = 1 + seed % 3;
     Random random{seed};
     draw_budgets(setup, random);
     return setup;
   });
+  EXPECT_GT(counts["slow replica"], 0U);
+  EXPECT_GT(counts["stalled replica"], 0U);
   EXPECT_GT(counts["flushed state machine"], 0U);
 }
 

@@ -9,6 +9,7 @@ namespace {
 
 constexpr Duration kBetweenSideRequests = std::chrono::milliseconds{40};
 constexpr std::uint64_t kSideSnapshotBytes = 1000;
+constexpr std::uint64_t kRoomForCommands = 64U << 10U;
 
 }  // namespace
 
@@ -19,10 +20,11 @@ void set_side_group_options(RuntimeOptions& options) {
   options.group_options[kSideGroups.front()].snapshot_after_bytes = bytes;
   options.group_options[kFlushedSideGroup].snapshot_after_bytes = 0;
   options.snapshots.flush_after_bytes = bytes;
+  options.limits.max_command_bytes = kRoomForCommands;
 }
 
-void create_side_groups(Runtime& node, const Members& members) {
-  for (const GroupId group : kSideGroups) {
+void create_side_groups(Runtime& node, NodeId id, const Members& members) {
+  for (const GroupId group : {kSideGroups[0], kSideGroups[1], leaderless_group_of(id)}) {
     if (std::ranges::count(node.groups(), group) == 0) {
       node.create(group, members, [](const Outcome&) {});
     }
@@ -36,13 +38,18 @@ void use_side_groups(World& world, const GroupFaults::NodeOf& node, Instant end)
     }
   };
   for (std::size_t i = 0; i < world.machines().size(); ++i) {
-    for (const GroupId group : kSideGroups) {
-      if (Runtime* one = node(i)) {
-        one->propose(group, Registers::command(sim::Act::kPut, "k", "v"), RequestRoute::kThisMember,
-                     [](const Outcome&) {});
-        one->read(group, ReadKind::kLocal, RequestRoute::kThisMember, query);
-      }
+    Runtime* const one = node(i);
+    if (one == nullptr) {
+      continue;
     }
+    for (const GroupId group : kSideGroups) {
+      one->propose(group, Registers::command(sim::Act::kPut, "k", std::string(200, 'v')),
+                   RequestRoute::kThisMember, [](const Outcome&) {});
+      one->read(group, ReadKind::kLocal, RequestRoute::kThisMember, query);
+    }
+    one->propose(leaderless_group_of(NodeId{i + 1}),
+                 Bytes::copy_of(std::string(kRoomForCommands / 8, 'x')),
+                 RequestRoute::kThroughLeader, [](const Outcome&) {});
   }
   if (world.now() < end) {
     world.after(kBetweenSideRequests, [&world, node, end] { use_side_groups(world, node, end); });
