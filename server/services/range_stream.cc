@@ -145,6 +145,10 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
     for (const kv::KeyValue& pair : *pairs) {
       fill(*part.add_kvs(), pair);
     }
+    // Kubernetes stops reading at its limit, so the header must come with the last pair.
+    while (!reader_->has_found_all() && reader_->unread_pairs() == 0 && !reply_.over()) {
+      reader_->find(std::min(kKeysPerStep, limits_.part_keys));
+    }
     const bool is_last = reader_->has_found_all() && reader_->unread_pairs() == 0;
     if (is_last) {
       context_.fill(*part.mutable_header(), revision_);
@@ -152,7 +156,7 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
       part.set_count(reader_->count());
     }
     if (const std::size_t bytes = message.ByteSizeLong(); !reply_.try_reserve(bytes, permit_)) {
-      *reader_ = before;  // the part has a huge value, and must not wait in memory
+      *reader_ = before;  // the part must not wait in memory
       wait_for_permit(bytes);
       return;
     }
