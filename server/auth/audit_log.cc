@@ -159,6 +159,10 @@ class AuditLog::RecordedCall final : public rpc::Handler {
         return true;
       }
     }
+    if (type.FindFieldByName("prefix") != nullptr) {  // Console.Usage
+      const std::string prefix = string_field(message, "prefix");
+      return overlaps(prefix, end_of_prefix(prefix), prefixes);
+    }
     return overlaps(string_field(message, "key"), string_field(message, "range_end"), prefixes);
   }
 

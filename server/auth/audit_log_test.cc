@@ -4,6 +4,7 @@
 
 #include "server/calls/service_fixture_test.h"
 #include "server/proto/auth.pb.h"
+#include "server/proto/console.pb.h"
 #include "server/proto/kv.pb.h"
 #include "server/services/services.h"
 #include "tests/support/immediate_env.h"
@@ -28,6 +29,9 @@ class AuditLogTest : public ServiceTest {
   AuditLogTest() {
     add_kv_service(router, context, long_reads);
     add_auth_service(router, context, worker_);
+    router.add(rpc::unary<quoratepb::UsageRequest, quoratepb::UsageResponse>(
+        "/quoratepb.Console/Usage",
+        [](rpc::Call&, const auto&, const auto& answer) { answer(quoratepb::UsageResponse{}); }));
     log_.observe(router);
   }
 
@@ -168,6 +172,15 @@ TEST_F(AuditLogTest, OnlyKeysWithAPrefixAreRecorded) {
   transaction.add_success()->mutable_request_delete_range()->set_key("/secrets/a");
   call<pb::TxnResponse>("/etcdserverpb.KV/Txn", transaction);
   EXPECT_THAT(take_methods(), ElementsAre("KV/Txn OK"));
+}
+
+TEST_F(AuditLogTest, TheUsageOfAnAuditedPrefixIsRecorded) {
+  for (const std::string prefix : {"", "/", "/secrets/a/", "/pods/"}) {
+    quoratepb::UsageRequest request;
+    request.set_prefix(prefix);
+    call<quoratepb::UsageResponse>("/quoratepb.Console/Usage", request);
+    EXPECT_EQ(take_methods().size(), prefix == "/pods/" ? 0U : 1U) << prefix;
+  }
 }
 
 TEST_F(AuditLogTest, ALargeRequestWithoutALoginIsRecordedUnread) {
