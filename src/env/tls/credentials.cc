@@ -18,6 +18,7 @@
 #include <utility>
 
 #include "env/address.h"
+#include "env/handshake_memory.h"
 
 namespace quorate::tls {
 namespace {
@@ -304,6 +305,8 @@ std::string take_openssl_error() {
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
       return "there is no TLS version that both sides permit";
+    case SSL_R_EXCESSIVE_MESSAGE_SIZE:
+      return "its certificates or its handshake are too large; a client's chain may have 16 KiB";
     case SSL_R_NO_SHARED_CIPHER:
       return "there is no cipher suite that both sides permit";
     default:
@@ -416,6 +419,7 @@ Result<std::shared_ptr<const Credentials>> Credentials::load(TlsOptions options)
   QUORATE_RETURN_IF_ERROR(connecting);
   loaded->accepting_ = std::move(*accepting);
   loaded->connecting_ = std::move(*connecting);
+  SSL_CTX_set_max_cert_list(loaded->accepting_.get(), env::kMaxClientChainBytes);
   prefer_fastest_suites(loaded->accepting_.get());
   if (from.requires_client_certificate) {
     SSL_CTX_set_verify(loaded->accepting_.get(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,

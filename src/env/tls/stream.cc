@@ -7,13 +7,16 @@
 #include <algorithm>
 #include <optional>
 #include <utility>
+#include "env/handshake_memory.h"
 
 namespace quorate::tls {
 namespace {
 
 constexpr std::size_t kMaxRecord = std::size_t{16} << 10U;  // plain text in a TLS record
-constexpr std::size_t kMaxHandshakes = 1000;                // unfinished incoming ones, per port
-constexpr char kHandshakeRecord = 0x16;                     // the first byte of each TLS connection
+// The memory of the unfinished incoming handshakes of a port. It suffices for a thousand usual
+// ones.
+constexpr std::size_t kMaxHandshakeMemory = std::size_t{128} << 20U;
+constexpr char kHandshakeRecord = 0x16;  // the first byte of each TLS connection
 // The other side may change its keys (KeyUpdate of TLS 1.3) this often, and once more for each
 // kBytesPerKeyUpdate of plain text. A change is expensive, and real programs need it very rarely.
 constexpr std::uint64_t kFreeKeyUpdates = 4;
@@ -145,11 +148,16 @@ void TlsPort::replace(std::shared_ptr<const Credentials> credentials) {
   }
 }
 
-void TlsPort::add_handshake(TlsStream& stream) {
-  handshakes_.push_back(&stream);
-  if (handshakes_.size() > kMaxHandshakes) {
-    TlsStream* const oldest = handshakes_.front();
-    handshakes_.erase(handshakes_.begin());
+// Closes the oldest unfinished handshakes, except that of `receiver`, until the others fit.
+void TlsPort::limit_handshakes(const TlsStream& receiver) {
+  std::size_t memory = 0;
+  for (const TlsStream* each : handshakes_) {
+    memory += env::handshake_memory(each->handshake_bytes());
+  }
+  while (memory > kMaxHandshakeMemory) {
+    TlsStream* const oldest = handshakes_.at(handshakes_.front() == &receiver ? 1 : 0);
+    memory -= env::handshake_memory(oldest->handshake_bytes());
+    remove_handshake(*oldest);
     const std::string why = "too many clients have not completed their TLS handshake";
     report_rejection(oldest->peer(), why);
     oldest->fail(why);
@@ -580,6 +588,8 @@ void TlsStream::received(std::string_view bytes) {
     return;
   }
   input_ += bytes;
+  handshake_bytes_ += bytes.size();
+  port_->limit_handshakes(*this);
   peer_uses_tls_ = session_ != nullptr ? peer_uses_tls_ : input_.front() == kHandshakeRecord;
   if (session_ == nullptr && permits_plain_text_) {
     const auto uses_tls = begins_with_tls(input_);

@@ -70,7 +70,8 @@ class TlsPort final : public std::enable_shared_from_this<TlsPort> {
 
   // Records an incoming connection until its handshake is complete. If there are too many, closes
   // the oldest one, so that clients without a certificate cannot use up the memory.
-  void add_handshake(TlsStream& stream);
+  void add_handshake(TlsStream& stream) { handshakes_.push_back(&stream); }
+  void limit_handshakes(const TlsStream& receiver);
   void remove_handshake(TlsStream& stream) { std::erase(handshakes_, &stream); }
   // Runs a step of a handshake through TlsPortOptions::offload. Passes on only one step of each IP
   // address at a time, so that the handshakes of one client do not delay those of other clients.
@@ -116,6 +117,7 @@ class TlsStream final : public env::Stream, private env::StreamEvents {
   void check_again();
   // Closes the connection because of an error.
   void fail(const std::string& why);
+  [[nodiscard]] std::size_t handshake_bytes() const { return handshake_bytes_; }
 
  private:
   enum class TlsState : std::uint8_t {
@@ -157,6 +159,7 @@ class TlsStream final : public env::Stream, private env::StreamEvents {
   env::StreamEvents* events_ = nullptr;
   TlsState state_ = TlsState::kHandshake;
   bool is_in_handshake_step_ = false;  // a step of the handshake is running
+  std::size_t handshake_bytes_ = 0;    // received so far
   bool peer_uses_tls_ = false;         // the first received byte can begin a TLS handshake
   bool wants_input_ = true;            // the last value of want()
   std::string input_;                  // received during the handshake, and not processed yet
