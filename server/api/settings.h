@@ -22,7 +22,7 @@
 #include <vector>
 
 #include "quorate/time.h"
-#include "server/grpc/response_limits.h"
+#include "server/grpc/message_limits.h"
 #include "server/store/store_limits.h"
 
 namespace quorate::server {
@@ -156,7 +156,7 @@ struct ServiceSettings {
   std::size_t usage_candidates = 8192;  // the most prefixes that Console.Usage counts at once
 
   kv::StoreLimits store = {};
-  rpc::ResponseLimits responses = {};
+  rpc::MessageLimits messages = {};
   LongReadLimits long_reads = {};
   RangeStreamLimits range_streams = {};
   BackupLimits backups = {};

@@ -298,13 +298,13 @@ struct AnswerOf {
 // A call without streams, which the handler answers immediately.
 class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
  public:
-  explicit TestCall(std::string token, std::shared_ptr<rpc::ResponseMemory> memory =
-                                           std::make_shared<rpc::ResponseMemory>())
+  explicit TestCall(std::string token, std::shared_ptr<rpc::MessageMemory> memory =
+                                           std::make_shared<rpc::MessageMemory>())
       : mailbox_(std::make_shared<AtOnce>(std::move(memory))) {
     metadata_.token = std::move(token);
     channel_->receiver = this;
-    channel_->room = mailbox_->memory().limits().call_bytes;
-    channel_->backlog = std::make_shared<rpc::SendBacklog>(kConnectionBytes);
+    channel_->memory = &mailbox_->memory();
+    channel_->backlog = std::make_shared<rpc::SendBacklog>(kConnectionBytes, mailbox_->memory());
   }
   ~TestCall() override { channel_->end(); }
 
@@ -322,7 +322,7 @@ class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
 
   [[nodiscard]] const std::vector<Bytes>& sent() const { return sent_; }
   void limit_messages(std::size_t bytes) { channel_->max_message_bytes = bytes; }
-  void set_client(rpc::ClientId client) { channel_->client = client; }
+  void set_client(rpc::ClientId client) { channel_->owner.client = client; }
   void wants_leader(bool wanted) { metadata_.needs_leader = wanted; }
   void set_client_version(std::string version) { metadata_.client_version = std::move(version); }
   // From now on, sent messages count as unsent and keep their permits until read_all().

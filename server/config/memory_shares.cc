@@ -21,30 +21,32 @@ void limit_requests(const MemoryShares& shares, ServeOptions& options) {
   options.max_write_bytes = std::max(shares.writes, options.max_request_bytes);
   options.pause_at_pending_bytes = options.max_write_bytes / 4;
   options.max_pending_bytes = options.max_write_bytes / 4 * 3;
+  lower_to(options.messages.request_memory, shares.clients / 8);
 }
 
 void limit_responses(std::uint64_t budget, const MemoryShares& shares, ServeOptions& options) {
   // A response may also use what the index leaves of its share, so that a list is refused only if
-  // it would endanger the member. The connections always keep a quarter of the clients' share.
+  // it would endanger the member. A quarter of the clients' share remains for the other calls.
   const std::size_t largest = budget / 2;
   if (!options.given.contains("max-response-bytes")) {
     lower_to(options.max_answer_bytes, largest);
-    options.responses.memory_with_index = shares.index + shares.clients / 4 * 3;
+    options.messages.memory_with_index = shares.index + shares.clients / 4 * 3;
   }
   if (!options.given.contains("max-json-response-bytes")) {
     constexpr std::size_t kJsonGrowth = 8;  // the conversion needs up to seven times the size
     lower_to(options.max_json_answer_bytes, largest / kJsonGrowth);
   }
-  // `small_bytes` stays, so that a stalled list delays neither pages nor single keys.
-  lower_to(options.responses.large_memory, shares.clients / 2);
-  lower_to(options.responses.connection_bytes, shares.clients / 8);
+  // `ordinary_bytes` stays, so that a stalled list delays neither pages nor single keys.
+  lower_to(options.messages.ordinary_memory, shares.clients / 4);
+  lower_to(options.messages.large_memory, shares.clients / 2);
+  lower_to(options.messages.connection_bytes, shares.clients / 8);
 }
 
 // A stream pauses at its limit of unsent bytes, and may then hold one more piece. Both sizes shrink
 // with the share, so that more than a hundred slow streams fit into it.
 void limit_streams(const MemoryShares& shares, ServeOptions& options) {
   const std::size_t piece = std::max<std::size_t>(shares.clients / 1024, 1);
-  lower_to(options.responses.call_bytes, piece);
+  lower_to(options.messages.call_bytes, piece);
   lower_to(options.watches.chunk_bytes, piece);
   lower_to(options.watches.round_bytes, 4 * piece);
   lower_to(options.range_streams.part_bytes, 2 * piece);

@@ -49,7 +49,7 @@ TEST(MemoryShares, OnlyTheIndexGrowsWithoutAnEnd) {
 
 TEST(MemoryShares, TheLargestValueIsASmallResponseWithEveryBudget) {
   const ServeOptions options = options_with_budget({"--memory-budget=128MiB"});
-  EXPECT_GT(options.responses.small_bytes, 2 * options.max_request_bytes);
+  EXPECT_GT(options.messages.ordinary_bytes, 2 * options.max_request_bytes);
 }
 
 TEST(MemoryShares, ALargeBudgetLowersNoLimit) {
@@ -58,7 +58,7 @@ TEST(MemoryShares, ALargeBudgetLowersNoLimit) {
   EXPECT_EQ(options.max_answer_bytes, defaults.max_answer_bytes);
   EXPECT_EQ(options.max_pending_bytes, defaults.max_pending_bytes);
   EXPECT_EQ(options.write_buffer_bytes, defaults.write_buffer_bytes);
-  EXPECT_EQ(options.responses.large_memory, defaults.responses.large_memory);
+  EXPECT_EQ(options.messages.large_memory, defaults.messages.large_memory);
   EXPECT_EQ(options.watches.chunk_bytes, defaults.watches.chunk_bytes);
   EXPECT_EQ(options.watches.max_watches, defaults.watches.max_watches);
 }

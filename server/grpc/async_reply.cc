@@ -33,13 +33,18 @@ bool ReplyChannel::set_unsent(std::size_t bytes) {
   const std::size_t before = unsent_.load(std::memory_order_relaxed);
   unsent_.store(bytes, std::memory_order_relaxed);
   sent_since_check_ += before - std::min(before, bytes);
-  return !waiting_.empty() && !place_in_backlog_ && unsent_bytes() < room &&
+  if (before > 0 && bytes == 0) {
+    sending_.reset();  // other calls may still share the permit
+  }
+  return !waiting_.empty() && !place_in_backlog_ && has_own_room() &&
          !std::exchange(needs_resume_, true);
 }
 
 void ReplyChannel::begin_sending(const Permit& permit) {
   sending_ = permit;
-  client_name_ = receiver->client_name();
+  if (client_name_.empty()) {
+    client_name_ = receiver->client_name();
+  }
   sent_since_check_ = 0;
   receiver->set_stall_timer();
 }
@@ -53,17 +58,13 @@ void ReplyChannel::wait_for_room(ResumeCallback resume, bool holds_view) {
   }
 }
 
-void ReplyChannel::wait_for_permit(ResponseMemory& memory, std::size_t bytes,
-                                   ResponseMemory::OnGranted granted) {
-  const auto number = memory.acquire(client, bytes, std::move(granted));
-  leave_queue_ = [queue = memory.shared_from_this(), id = client.load(), number] {
-    queue->withdraw(id, number);
-  };
+void ReplyChannel::wait_for_permit(std::size_t bytes, MemoryQueue::OnGranted granted) {
+  leave_queue_ = memory->responses(bytes).acquire(owner, bytes, std::move(granted));
 }
 
 void ReplyChannel::resume_waiting() {
   needs_resume_ = false;
-  if (waiting_.empty() || place_in_backlog_ || unsent_bytes() >= room) {
+  if (waiting_.empty() || place_in_backlog_ || !has_own_room()) {
     return;
   }
   if (backlog && !backlog->has_room()) {
@@ -95,17 +96,27 @@ void ReplyChannel::end() {
   drop_waiting();
 }
 
+// Returns whether the call holds a view of the store or a large message.
+bool ReplyChannel::holds_much() const {
+  const Permit permit = sending_.lock();
+  return holds_view_ || (permit && memory->is_large(permit->bytes()));
+}
+
+Duration ReplyChannel::check_interval() const {
+  return holds_much() ? memory->limits().stall_timeout : memory->limits().short_timeout();
+}
+
 ReplyChannel::Progress ReplyChannel::check_progress() {
-  const Permit permit = is_sending_large_message() ? sending_.lock() : nullptr;
+  const Permit permit = is_sending_with_permit() ? sending_.lock() : nullptr;
   if (!permit && !holds_view_) {
     return Progress::kHoldsNothing;
   }
-  std::size_t too_little = 0;
-  if (permit && permit->queue().waiting() > 0) {
-    too_little = permit->bytes() / 10;
-    permit->queue().report_slow_client(client, client_name_, permit->bytes());
+  const std::size_t sent = std::exchange(sent_since_check_, 0);
+  const bool is_stalled = (sent == 0 && holds_much()) || (permit && permit->is_too_slow(sent));
+  if (permit && permit->is_awaited()) {
+    memory->report_slow_client(owner.client, client_name_, *permit);
   }
-  return std::exchange(sent_since_check_, 0) > too_little ? Progress::kReading : Progress::kStalled;
+  return is_stalled ? Progress::kStalled : Progress::kReading;
 }
 
 void deliver(ReplyTask task) {
@@ -156,7 +167,7 @@ bool Reply::try_reserve(std::size_t bytes, Permit& permit) const {
   if (permit) {
     permit->resize(bytes);
   } else if (memory().needs_permit(bytes)) {
-    permit = mailbox_->memory().try_acquire(client(), bytes);
+    permit = memory().responses(bytes).try_acquire(channel_->owner, bytes);
     return permit != nullptr;
   }
   return true;
@@ -166,8 +177,8 @@ void Reply::reserve(std::size_t bytes, std::function<void(Permit)> resume) const
   const auto on_granted = [reply = *this, resume = std::move(resume)](const Permit& permit) {
     reply.mailbox_->put({reply.channel_, [resume, permit] { resume(permit); }});
   };
-  mailbox_->put({channel_, [&channel = *channel_, &memory = mailbox_->memory(), bytes, on_granted] {
-                   channel.wait_for_permit(memory, bytes, on_granted);
+  mailbox_->put({channel_, [&channel = *channel_, bytes, on_granted] {
+                   channel.wait_for_permit(bytes, on_granted);
                  }});
 }
 

@@ -8,8 +8,8 @@
 // A sender keeps the memory of its responses bounded in two ways:
 //
 // - It pauses while has_room() is false, so that small messages do not pile up for a slow client.
-// - It reserves a permit before it builds a large message (response_memory.h). A large message
-//   without a permit fails its call, and a run of the simulator.
+// - It reserves a permit before it builds a message that is not small (message_memory.h). A large
+//   message without a permit fails its call, and a run of the simulator.
 #pragma once
 
 #include <algorithm>
@@ -27,7 +27,7 @@
 #include <vector>
 
 #include "quorate/raft/bytes.h"
-#include "server/grpc/response_memory.h"
+#include "server/grpc/message_memory.h"
 #include "server/grpc/status.h"
 
 namespace quorate::rpc {
@@ -40,11 +40,13 @@ class ReplyChannel;
 // calls that wait until it has shrunk.
 class SendBacklog {
  public:
-  explicit SendBacklog(std::size_t room) : room_(room) {}
+  SendBacklog(std::size_t room, const MessageMemory& memory) : room_(room), memory_(memory) {}
 
   // Thread-safe.
   [[nodiscard]] bool has_room() const {
-    return in_mailbox_.load(std::memory_order_relaxed) + unsent() < room_;
+    constexpr std::size_t kMessagesInShortage = 16;
+    return in_mailbox_.load(std::memory_order_relaxed) + unsent() <
+           memory_.room(room_, kMessagesInShortage);
   }
 
   // ---- Only from the connection's actor
@@ -59,6 +61,7 @@ class SendBacklog {
   using Calls = std::list<std::shared_ptr<ReplyChannel>>;
 
   const std::size_t room_;
+  const MessageMemory& memory_;
   std::atomic<std::size_t> in_mailbox_{0};
   std::atomic<std::size_t> unsent_{0};
   Calls waiting_;
@@ -93,8 +96,8 @@ class ReplyReceiver {
   ReplyReceiver& operator=(const ReplyReceiver&) = delete;
   virtual ~ReplyReceiver() = default;
   virtual void on_reply(ReplyPart part) = 0;
-  // Schedules a call of ReplyChannel::check_progress() after the stall timeout, instead of an
-  // earlier one.
+  // Schedules a call of ReplyChannel::check_progress() after its check_interval(), instead of
+  // an earlier one.
   virtual void set_stall_timer() {}
   // Returns the name of the call's client for the log, such as its address.
   [[nodiscard]] virtual std::string client_name() const { return {}; }
@@ -107,10 +110,11 @@ class ReplyChannel : public std::enable_shared_from_this<ReplyChannel> {
 
   ReplyReceiver* receiver = nullptr;  // used only by the owning actor; null when the call is over
   std::atomic<bool> over{false};
-  std::atomic<ClientId> client{0};  // is set before the handler gets a message
   // ---- These fields are set before the first reply exists
-  std::shared_ptr<SendBacklog> backlog;  // null if the connection serves one call at a time
-  std::size_t room = SIZE_MAX;           // ResponseLimits::call_bytes
+  MemoryOwner owner;
+  const MessageMemory* memory = nullptr;  // null if the channel does not lead to a call
+  std::shared_ptr<SendBacklog> backlog;   // null if the connection serves one call at a time
+  bool copies_messages = false;           // the call converts its messages to JSON
   std::size_t max_message_bytes = kMaxMessage;
 
   // ---- Thread-safe
@@ -122,7 +126,7 @@ class ReplyChannel : public std::enable_shared_from_this<ReplyChannel> {
     return in_mailbox_.load(std::memory_order_relaxed) + unsent_.load(std::memory_order_relaxed);
   }
   [[nodiscard]] bool has_room() const {
-    return unsent_bytes() < room && (backlog == nullptr || backlog->has_room());
+    return has_own_room() && (backlog == nullptr || backlog->has_room());
   }
 
   // ---- Only from the call's actor
@@ -131,27 +135,32 @@ class ReplyChannel : public std::enable_shared_from_this<ReplyChannel> {
   bool set_unsent(std::size_t bytes);
   // Records that the connection is now sending a message with this permit.
   void begin_sending(const Permit& permit);
-  [[nodiscard]] bool is_sending_large_message() const {
+  [[nodiscard]] bool is_sending_with_permit() const {
     return unsent_.load(std::memory_order_relaxed) > 0 && !sending_.expired();
   }
   // Keeps `resume` until has_room() is true. If `holds_view`, the client must not stall meanwhile.
   void wait_for_room(ResumeCallback resume, bool holds_view);
   // Queues the call for a permit, until it gets one or ends. Requires: it waits for no other one.
-  void wait_for_permit(ResponseMemory& memory, std::size_t bytes,
-                       ResponseMemory::OnGranted granted);
+  void wait_for_permit(std::size_t bytes, MemoryQueue::OnGranted granted);
   void resume_waiting();
   void drop_waiting();
   // Marks the call as over. The connection may still be sending its messages.
   void end();
 
-  // Judges the time since set_stall_timer() or the last check. A call that holds a permit or a view
-  // of the store is stalled if its client has read nothing. While other responses wait for memory,
-  // the client is reported as slow, and must have read a tenth of the permit. The owner ends a
-  // stalled call.
+  // Judges the time since set_stall_timer() or the last check. While other responses wait for its
+  // memory, a client is reported as slow, and must have read a tenth of its permit. A call with a
+  // large message or a view of the store is also stalled if its client has read nothing. The owner
+  // ends a stalled call.
   Progress check_progress();
+  [[nodiscard]] Duration check_interval() const;
 
  private:
   friend class SendBacklog;
+
+  [[nodiscard]] bool has_own_room() const {
+    return memory == nullptr || unsent_bytes() < memory->room(memory->limits().call_bytes, 1);
+  }
+  [[nodiscard]] bool holds_much() const;
 
   std::atomic<std::size_t> in_mailbox_{0};
   std::atomic<std::size_t> unsent_{0};
@@ -159,10 +168,10 @@ class ReplyChannel : public std::enable_shared_from_this<ReplyChannel> {
   std::optional<SendBacklog::Calls::iterator> place_in_backlog_;
   bool needs_resume_ = false;  // set_unsent() has returned true
   bool holds_view_ = false;
-  std::function<void()> leave_queue_;  // withdraws the request for a permit
+  MemoryQueue::Withdraw leave_queue_;
   std::weak_ptr<GrantedMemory> sending_;
-  std::string
-      client_name_;  // is set with `sending_`, because the receiver may end before the message
+  // This is set with `sending_`, because the receiver may end before the message.
+  std::string client_name_;
   std::size_t sent_since_check_ = 0;
 };
 
@@ -175,16 +184,16 @@ struct ReplyTask {
 // The mailbox of the actor that owns the calls. Thread-safe.
 class ReplyMailbox {
  public:
-  explicit ReplyMailbox(std::shared_ptr<ResponseMemory> memory = std::make_shared<ResponseMemory>())
+  explicit ReplyMailbox(std::shared_ptr<MessageMemory> memory = std::make_shared<MessageMemory>())
       : memory_(std::move(memory)) {}
   ReplyMailbox(const ReplyMailbox&) = delete;
   ReplyMailbox& operator=(const ReplyMailbox&) = delete;
   virtual ~ReplyMailbox() = default;
   virtual void put(ReplyTask task) = 0;
-  [[nodiscard]] ResponseMemory& memory() const { return *memory_; }
+  [[nodiscard]] MessageMemory& memory() const { return *memory_; }
 
  private:
-  const std::shared_ptr<ResponseMemory> memory_;
+  const std::shared_ptr<MessageMemory> memory_;
 };
 
 // Passes one part of an answer to its call. Requires: runs on the actor that owns the call.
@@ -202,8 +211,6 @@ class PendingRequest {
   virtual ~PendingRequest() { *total_ -= bytes_; }
 
   virtual void release() { *total_ -= std::exchange(bytes_, 0); }
-
-  ClientId client = 0;
 
  private:
   const std::shared_ptr<std::atomic<std::size_t>> total_;
@@ -242,7 +249,9 @@ class Reply {
 
   // Returns whether the call is over, so that an answer is useless. It can become true at any time.
   [[nodiscard]] bool over() const { return channel_->over.load(std::memory_order_relaxed); }
-  [[nodiscard]] ClientId client() const { return channel_->client.load(std::memory_order_relaxed); }
+  [[nodiscard]] ClientId client() const { return channel_->owner.client; }
+  // Returns whether the call needs its own copy of each message, and so cannot share a permit.
+  [[nodiscard]] bool copies_messages() const { return channel_->copies_messages; }
   // Returns the size of the largest response that the sender may build.
   [[nodiscard]] std::size_t max_message_bytes() const {
     return std::min(channel_->max_message_bytes, memory().max_response_bytes());
@@ -265,10 +274,10 @@ class Reply {
   // Returns whether a message of this size may be sent now, because it is small or has a permit.
   // Sets `permit` if memory is free, and resizes a permit that the caller already has.
   [[nodiscard]] bool try_reserve(std::size_t bytes, Permit& permit) const;
-  // Waits for the permit of a large message. This can take minutes, so the caller should release
+  // Waits for the permit of a message. This can take minutes, so the caller should release
   // its view of the store, and read the data when it has the permit.
   void reserve(std::size_t bytes, std::function<void(Permit)> resume) const;
-  [[nodiscard]] const ResponseMemory& memory() const { return mailbox_->memory(); }
+  [[nodiscard]] const MessageMemory& memory() const { return mailbox_->memory(); }
 
  private:
   void wait_for_room(ResumeCallback resume, bool holds_view) const;

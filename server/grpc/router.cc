@@ -34,4 +34,11 @@ const PageHandler* Router::find_page(std::string_view path) const {
   return found == pages_.end() ? nullptr : &found->second;
 }
 
+void Router::report_cut_off(const std::string& client, CutOff why) const {
+  MethodCounts::add(cut_offs_->at(static_cast<std::size_t>(why)), 1);
+  if (on_cut_off_) {
+    on_cut_off_(client, why);
+  }
+}
+
 }  // namespace quorate::rpc

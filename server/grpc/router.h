@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "server/grpc/call.h"
+#include "server/grpc/cut_off.h"
 
 namespace quorate::rpc {
 
@@ -23,8 +24,16 @@ class Router {
   void add_page(std::string path, PageHandler handler);
 
   // Sets the memory that the responses of all methods share.
-  void set_response_memory(std::shared_ptr<ResponseMemory> memory) { memory_ = std::move(memory); }
-  [[nodiscard]] const std::shared_ptr<ResponseMemory>& response_memory() const { return memory_; }
+  // The port reports the clients that it cuts off. Thread-safe. Requires: the observer is set
+  // before the port opens.
+  using OnCutOff = std::function<void(const std::string& client, CutOff why)>;
+  void observe_cut_offs(OnCutOff observer) { on_cut_off_ = std::move(observer); }
+  void report_cut_off(const std::string& client, CutOff why) const;
+  [[nodiscard]] std::uint64_t cut_offs(CutOff why) const {
+    return cut_offs_->at(static_cast<std::size_t>(why));
+  }
+  void set_message_memory(std::shared_ptr<MessageMemory> memory) { memory_ = std::move(memory); }
+  [[nodiscard]] const std::shared_ptr<MessageMemory>& message_memory() const { return memory_; }
 
   // These functions return null if the path is unknown.
   [[nodiscard]] const Method* find(std::string_view path) const;
@@ -37,7 +46,10 @@ class Router {
  private:
   std::map<std::string, Method, std::less<>> methods_;
   std::map<std::string, PageHandler, std::less<>> pages_;
-  std::shared_ptr<ResponseMemory> memory_ = std::make_shared<ResponseMemory>();
+  using CutOffCounts = std::array<MethodCounts::AtomicCount, kCutOffs.size()>;
+  std::shared_ptr<CutOffCounts> cut_offs_ = std::make_shared<CutOffCounts>();
+  OnCutOff on_cut_off_;
+  std::shared_ptr<MessageMemory> memory_ = std::make_shared<MessageMemory>();
 };
 
 }  // namespace quorate::rpc

@@ -54,7 +54,7 @@ class TypedReply {
  public:
   explicit TypedReply(Reply reply) : reply_(std::move(reply)) {}
 
-  // Requires: the response is small (response_memory.h).
+  // Requires: the response is small (message_memory.h).
   void operator()(const Response& response) const {
     reply_.send(encode(response));
     reply_.finish({});

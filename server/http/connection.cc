@@ -4,6 +4,7 @@
 #include <span>
 #include <utility>
 
+#include "env/handshake_memory.h"
 #include "server/http/http1_session.h"
 #include "server/http/http2_session.h"
 
@@ -17,19 +18,28 @@ constexpr Duration kLingerTime = std::chrono::seconds{2};
 constexpr Duration kReadingLingerTime = std::chrono::seconds{30};
 // The number of received bytes that a connection processes in one turn.
 constexpr std::size_t kBytesPerTurn = 4096;
+// The memory of a connection without its session, and that of its TLS after the handshake.
+constexpr std::size_t kSocketMemory = std::size_t{2} << 10U;
+constexpr std::size_t kTlsMemory = std::size_t{24} << 10U;
+// While memory is short, a socket gets no further output if it has this many unsent bytes.
+constexpr std::size_t kUnsentInShortage = std::size_t{16} << 10U;
 
 }  // namespace
 
 Connection::Connection(SessionContext& context, ConnectionOwner& owner, FairShares& shares,
                        std::unique_ptr<env::Stream> socket, const env::StreamLayer& layer)
-    : context_(context), owner_(owner), shares_(shares), alarm_([this](Instant) { on_timeout(); }) {
+    : context_(context),
+      owner_(owner),
+      shares_(shares),
+      uses_tls_(layer.to_accepted != nullptr),
+      alarm_([this](Instant) { on_timeout(); }) {
   auto input = std::make_unique<BufferedStream>(std::move(socket), shares, [this] { on_input(); });
   input_ = input.get();
   stream_ = layer.accept(std::move(input));
   stream_->listen(*this);
   context_.wheel.set(alarm_, context_.now() + context_.options.header_deadline);
   shares_.add(*this, stream_->peer());
-  if (layer.to_accepted) {
+  if (uses_tls_) {
     shares_.begin_handshake(*this, context_.now());
   }
 }
@@ -49,7 +59,11 @@ void Connection::on_input() {
 }
 
 void Connection::take_turn() {
+  const std::size_t before = input_->buffered();
   input_->deliver(kBytesPerTurn);
+  if (uses_tls_ && state_ == ConnectionState::kListening) {
+    handshake_bytes_ += before - input_->buffered();
+  }
   count_memory();
   if (input_->can_deliver()) {
     shares_.request_turn(*this);
@@ -73,9 +87,17 @@ rpc::RequestTicket Connection::admit_request(std::size_t bytes, rpc::OverloadCla
 }
 
 void Connection::count_memory() {
-  shares_.set_memory(*this,
-                     input_->buffered() + stream_->unsent() + (session_ ? session_->memory() : 0));
+  ConnectionMemory memory{kSocketMemory, input_->buffered() + stream_->unsent()};
+  if (session_) {
+    memory.fixed += session_->fixed_memory() + (uses_tls_ ? kTlsMemory : 0);
+    memory.buffers += session_->memory();
+  } else if (handshake_bytes_ > 0) {
+    memory.buffers += env::handshake_memory(handshake_bytes_);
+  }
+  shares_.set_memory(*this, memory);
 }
+
+void Connection::on_request() { shares_.on_request(*this); }
 
 void Connection::detect_protocol(std::string_view bytes) {
   begun_ += bytes;
@@ -105,12 +127,17 @@ bool Connection::client_is_reading() {
   return std::exchange(drained_bytes_, taken) != taken && taken < sent_bytes_;
 }
 
+// Ends the wait for the client's first bytes, or for the end of a connection that is leaving.
 void Connection::on_timeout() {
-  if (state_ == ConnectionState::kLeaving && client_is_reading()) {
+  if (state_ != ConnectionState::kLeaving && is_input_waiting()) {
+    context_.wheel.set(alarm_, context_.now() + context_.options.header_deadline);
+  } else if (state_ != ConnectionState::kLeaving) {
+    cut_off(rpc::CutOff::kTimeout);
+  } else if (client_is_reading()) {
     context_.wheel.set(alarm_, context_.now() + kReadingLingerTime);
-    return;
+  } else {
+    close();
   }
-  close();
 }
 
 void Connection::want(bool more) {
@@ -131,7 +158,8 @@ void Connection::flush() {
     count_memory();
     return;
   }
-  const std::size_t bound = context_.options.max_unsent;
+  const std::size_t bound = std::min(context_.options.max_unsent,
+                                     shares_.is_short_of_memory() ? kUnsentInShortage : SIZE_MAX);
   std::size_t unsent = stream_->unsent();
   bool more = unsent < bound;
   while (more && unsent < bound) {
@@ -212,6 +240,13 @@ void Connection::leave() {
   }
   stream_->want(true);
   context_.wheel.set(alarm_, context_.now() + kLingerTime);
+}
+
+void Connection::cut_off(rpc::CutOff why) {
+  if (state_ != ConnectionState::kClosed) {
+    context_.options.on_cut_off(peer(), why);
+    close();
+  }
 }
 
 void Connection::close() {

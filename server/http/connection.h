@@ -52,7 +52,9 @@ class Connection final : public MeteredConnection, private env::StreamEvents, pr
   void flush();
   void drain();
   // Closes the connection without sending the remaining output.
-  void close() override;
+  void close();
+  // Does the same, and reports why.
+  void cut_off(rpc::CutOff why) override;
   [[nodiscard]] bool is_closed() const { return state_ == ConnectionState::kClosed; }
 
   // Used only by the owner.
@@ -71,14 +73,20 @@ class Connection final : public MeteredConnection, private env::StreamEvents, pr
 
   void has_output() override { owner_.flush_later(*this); }
   void confirm_protocol() override;
-  void on_timeout() override;
+  void on_request() override;
   bool client_is_reading() override;
   void want(bool more) override;
   rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) override;
+  [[nodiscard]] bool may_wait() const override { return shares_.may_wait(*this); }
+  [[nodiscard]] bool is_input_waiting() const override { return input_->can_deliver(); }
+  [[nodiscard]] rpc::MemoryOwner memory_owner() const override {
+    return FairShares::memory_owner(*this);
+  }
   [[nodiscard]] std::string peer() const override { return stream_->peer(); }
   [[nodiscard]] std::string user() const override { return stream_->user(); }
 
   void on_input();
+  void on_timeout();
   void count_memory();
   void detect_protocol(std::string_view bytes);
   void append(std::string_view piece);
@@ -92,6 +100,8 @@ class Connection final : public MeteredConnection, private env::StreamEvents, pr
   std::unique_ptr<env::Stream> stream_;
   BufferedStream* input_ = nullptr;  // `stream_` itself, or the stream below its TLS
   std::unique_ptr<Session> session_;
+  const bool uses_tls_;
+  std::size_t handshake_bytes_ = 0;  // received by TLS before the first plain text
   ConnectionState state_ = ConnectionState::kListening;
   std::string begun_;  // received bytes, while the protocol is unknown
   bool session_wants_input_ = true;

@@ -37,12 +37,12 @@ class ConnectionTest : public ::testing::Test, private ConnectionOwner {
     }
   }
 
-  World world{options()};
+  World world{options(), {.ordinary_bytes = 500'000}};
   env::StreamEvents* events = nullptr;
   std::string heard;
   std::size_t unsent = 0;
   bool is_read = true;
-  FairShares shares{world.options(), 1, world.memory()};
+  FairShares shares{world.options(), {1, world.options().max_connection_memory}, &world.memory()};
   Connection connection{world.context(), *this, shares, std::make_unique<Wire>(*this), {}};
 
  private:
@@ -112,7 +112,7 @@ TEST_F(ConnectionTest, ClosesIfItsLargeJsonResponseStalls) {
   pb::RangeResponse response;
   response.add_kvs()->set_value(std::string(750'000, 'v'));
   const std::weak_ptr permit = [&] {
-    rpc::Permit granted = world.memory().try_acquire(0, 750'000);
+    rpc::Permit granted = world.memory().responses(750'000).try_acquire({}, 750'000);
     world.seen.held.at(0).send(rpc::encode(response), granted);
     return granted;
   }();
@@ -138,7 +138,7 @@ TEST_F(ConnectionTest, AClientThatStopsReadingItsLastResponseIsDisconnected) {
 }
 
 TEST_F(ConnectionTest, TheSocketIsNotReadWhileEarlierInputWaitsAndMemoryIsScarce) {
-  shares.set_memory(connection, world.options().max_connection_memory / 2);
+  shares.set_memory(connection, {.buffers = world.options().max_connection_memory / 5});
   events->received("GET /health HTTP/1.1\r\n");
   events->received("Host: a\r\n\r\n");
   EXPECT_FALSE(is_read);
@@ -159,6 +159,24 @@ std::string frames_of_call(int stream, const std::string& path, const std::strin
                            "\x0f\x10\x10" + "application/grpc";
   return frame(NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, head) +
          frame(NGHTTP2_DATA, 0, framed(message));
+}
+
+TEST_F(ConnectionTest, ALargeJsonRequestIsNotReadUntilItHasAPermit) {
+  rpc::MemoryQueue& requests = world.memory().requests();
+  rpc::Permit first = requests.try_acquire({1000}, SIZE_MAX / 2);
+  const rpc::Permit second =
+      requests.try_acquire({1001}, world.memory().limits().request_memory / 4);
+  const std::string body = R"({"key":"YQ==",)" + std::string(100'000, ' ') + R"("limit":1})";
+  say("POST /v3/kv/range HTTP/1.1\r\nHost: a\r\nContent-Length: " + std::to_string(body.size()) +
+      "\r\n\r\n" + body);
+  world.pass(2 * world.options().body_deadline);
+  EXPECT_FALSE(is_read || connection.is_closed());
+  EXPECT_EQ(requests.waiting(), 1U);
+  first.reset();
+  flush();
+  flush();
+  read_all();
+  EXPECT_TRUE(heard.starts_with("HTTP/1.1 200")) << heard;
 }
 
 TEST_F(ConnectionTest, AFloodOfWritesIsRefusedButOtherCallsOfItsConnectionAreServed) {

@@ -30,7 +30,7 @@ class Receiver {
   virtual void received(std::string_view bytes) = 0;
   // Called when the body is complete.
   virtual void ended() = 0;
-  // Returns the size of the buffer that holds the unprocessed parts of the body.
+  // Returns the size of the buffer for the unprocessed parts of the body, unless it has a permit.
   [[nodiscard]] virtual std::size_t buffered() const { return 0; }
   // Called when a part of the response was sent. Exchange::unsent() returns the size of the rest.
   // This can also happen after finish(). The receiver must not write in this function.
@@ -56,6 +56,15 @@ class Exchange {
   // Returns a ticket for a request message of this size, or null if the client has too many pending
   // requests (fair_shares.h).
   virtual rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) = 0;
+  // Returns the client and the connection, to which permits are charged.
+  [[nodiscard]] virtual rpc::MemoryOwner memory_owner() const = 0;
+  // Makes the client wait with the rest of the request. Returns false if too much of the client's
+  // memory is in use already.
+  [[nodiscard]] virtual bool pause_request() = 0;
+  // Lets the client send a message of this size.
+  virtual void resume_request(std::size_t bytes) = 0;
+  // Returns whether received bytes wait for the server, so that a delay is not the client's fault.
+  [[nodiscard]] virtual bool is_input_waiting() const = 0;
 
   // ---- The response: a head, any number of parts, and the end
 

@@ -19,19 +19,13 @@ constexpr Duration kPause = std::chrono::milliseconds{10};
 constexpr std::size_t kRequestOverhead = 1024;
 constexpr Duration kCleanupInterval = std::chrono::seconds{10};
 
-rpc::RequestTicket ticket_of(const ClientShare& client, rpc::RequestTicket ticket) {
-  if (ticket) {
-    ticket->client = client.id;
-  }
-  return ticket;
-}
-
 }  // namespace
 
 // ---- Connections
 
 bool FairShares::make_room_for(const std::string& peer) {
-  if (connections_ < max_connections_) {
+  if (memory_.fixed < limits_.memory / 2 &&
+      (connections_ < limits_.connections || close_new_connection())) {
     return true;
   }
   const std::string address = env::without_port(peer);
@@ -44,14 +38,29 @@ bool FairShares::make_room_for(const std::string& peer) {
     }
   }
   if (largest == nullptr || largest->connections.size() <= own + 1) {
+    options_.on_cut_off(peer, rpc::CutOff::kConnections);
     return false;
   }
-  largest->connections.back()->close();
+  largest->connections.back()->cut_off(rpc::CutOff::kConnections);
   return true;
 }
 
 void FairShares::add(MeteredConnection& connection, const std::string& peer) {
+  connection.id_ = ++last_id_;
   link(connection, client_of(env::without_port(peer), {}));
+}
+
+void FairShares::on_request(MeteredConnection& connection) {
+  ClientShare* const client = connection.client_;
+  if (!connection.is_new_ || client == nullptr) {
+    return;
+  }
+  const ConnectionMemory memory = connection.memory_;
+  count_memory(connection, {});
+  connection.is_new_ = false;
+  client->connections.splice(client->connections.end(), client->new_connections,
+                             connection.in_connections_);
+  count_memory(connection, {.fixed = memory.fixed});
 }
 
 ClientShare& FairShares::client_of(const std::string& address, const std::string& user) {
@@ -62,19 +71,20 @@ ClientShare& FairShares::client_of(const std::string& address, const std::string
 
 void FairShares::link(MeteredConnection& connection, ClientShare& client) {
   connection.client_ = &client;
-  connection.in_connections_ = client.connections.insert(client.connections.end(), &connection);
+  ClientShare::Connections& list = connection.is_new_ ? client.new_connections : client.connections;
+  connection.in_connections_ = list.insert(list.end(), &connection);
   ++connections_;
 }
 
 void FairShares::remove(MeteredConnection& connection) {
-  ClientShare* const client = std::exchange(connection.client_, nullptr);
-  if (client == nullptr) {
+  if (connection.client_ == nullptr) {
     return;
   }
+  count_memory(connection, {});
   dequeue(connection);
-  client->connections.erase(connection.in_connections_);
-  client->memory -= connection.memory_;
-  memory_ -= std::exchange(connection.memory_, 0);
+  ClientShare& client = *std::exchange(connection.client_, nullptr);
+  (connection.is_new_ ? client.new_connections : client.connections)
+      .erase(connection.in_connections_);
   --connections_;
 }
 
@@ -95,8 +105,8 @@ void FairShares::forget_clients(Instant now) {
   next_cleanup_ = now + kCleanupInterval;
   std::erase_if(clients_, [this](const auto& entry) {
     const ClientShare& client = entry.second;
-    return client.connections.empty() && !client.is_scheduled && *client.pending.bytes == 0 &&
-           !with_waiting_handshakes_.contains(&client);
+    return client.connections.empty() && client.new_connections.empty() && !client.is_scheduled &&
+           *client.pending.bytes == 0 && !with_waiting_handshakes_.contains(&client);
   });
 }
 
@@ -113,38 +123,66 @@ void FairShares::dequeue(MeteredConnection& connection) {
 
 // ---- Memory
 
-void FairShares::set_memory(MeteredConnection& connection, std::size_t bytes) {
+void FairShares::count_memory(MeteredConnection& connection, ConnectionMemory memory) {
+  const ConnectionMemory before = std::exchange(connection.memory_, memory);
+  const std::size_t added = memory.total() - before.total();  // wraps around if it shrinks
+  if (connection.is_new_) {
+    connection.client_->new_memory += added;
+    new_memory_ += added;
+    return;
+  }
+  connection.client_->memory += added;
+  const bool was_short = is_short_of_memory();
+  memory_.fixed += memory.fixed - before.fixed;
+  memory_.buffers += memory.buffers - before.buffers;
+  if (messages_ != nullptr && was_short != is_short_of_memory()) {
+    messages_->set_short(!was_short);
+  }
+}
+
+void FairShares::set_memory(MeteredConnection& connection, ConnectionMemory memory) {
   if (connection.client_ == nullptr) {
     return;
   }
-  const std::size_t before = std::exchange(connection.memory_, bytes);
-  connection.client_->memory += bytes - before;
-  memory_ += bytes - before;
-  const std::size_t limit = options_.max_connection_memory;
-  while (memory_ > limit ||
-         (memory_ > limit / 4 && memory_ - limit / 4 > responses_.unused_bytes())) {
-    const ClientShare& heaviest = heaviest_client();
-    if (heaviest.connections.empty()) {
-      return;  // it has left, so its large responses are about to be freed
-    }
-    (*std::ranges::max_element(heaviest.connections, {}, &MeteredConnection::memory_))->close();
+  count_memory(connection, memory);
+  while (new_memory_ > limits_.memory / 4) {
+    close_new_connection();
+  }
+  while (memory_.total() > limits_.memory) {
+    const auto memory_of = [](const MeteredConnection* each) { return each->memory_.total(); };
+    std::ranges::max(client_with_most(&ClientShare::memory).connections, {}, memory_of)
+        ->cut_off(rpc::CutOff::kMemory);
   }
 }
 
-// Returns the client that must lose a connection. A client's large responses count only if they
-// exceed max_connection_memory. Otherwise, an ordinary list could be closed because the watches of
-// another client have stalled.
-const ClientShare& FairShares::heaviest_client() const {
-  const std::size_t limit = options_.max_connection_memory;
-  const auto weight_of = [&](const auto& entry) {
-    const std::size_t granted = memory_ <= limit ? responses_.granted_to(entry.second.id) : 0;
-    return entry.second.memory + (granted > limit ? granted : 0);
-  };
-  return std::ranges::max_element(clients_, {}, weight_of)->second;
+// Requires: there is a client.
+const ClientShare& FairShares::client_with_most(std::size_t ClientShare::* memory) const {
+  const auto memory_of = [memory](const auto& entry) { return entry.second.*memory; };
+  return std::ranges::max_element(clients_, {}, memory_of)->second;
+}
+
+// Returns false if there is no new connection.
+bool FairShares::close_new_connection() {
+  if (new_memory_ == 0) {
+    return false;
+  }
+  client_with_most(&ClientShare::new_memory)
+      .new_connections.front()
+      ->cut_off(rpc::CutOff::kNewConnections);
+  return true;
 }
 
 bool FairShares::may_read_ahead(std::size_t buffered) const {
-  return buffered < options_.connection_window && memory_ < options_.max_connection_memory / 4;
+  return buffered < options_.connection_window &&
+         memory_.buffers + new_memory_ < limits_.memory / 8;
+}
+
+bool FairShares::may_wait(const MeteredConnection& connection) const {
+  return connection.client_ != nullptr && connection.client_->memory < limits_.memory / 2;
+}
+
+rpc::MemoryOwner FairShares::memory_owner(const MeteredConnection& connection) {
+  return {connection.client_ != nullptr ? connection.client_->id : 0, connection.id_};
 }
 
 // ---- Pending requests
@@ -159,9 +197,8 @@ rpc::RequestTicket FairShares::admit_request(const MeteredConnection& connection
   if (!may_add_request(connection)) {
     return nullptr;
   }
-  return ticket_of(*connection.client_,
-                   std::make_shared<rpc::PendingRequest>(connection.client_->pending.bytes,
-                                                         bytes + kRequestOverhead));
+  return std::make_shared<rpc::PendingRequest>(connection.client_->pending.bytes,
+                                               bytes + kRequestOverhead);
 }
 
 rpc::RequestTicket FairShares::admit_write(const MeteredConnection& connection, std::size_t bytes,
@@ -169,9 +206,7 @@ rpc::RequestTicket FairShares::admit_write(const MeteredConnection& connection, 
   if (!may_add_request(connection)) {
     return nullptr;
   }
-  const ClientShare& client = *connection.client_;
-  return ticket_of(client,
-                   writes_.admit(client.pending, bytes + kRequestOverhead, arrival, last_run_));
+  return writes_.admit(connection.client_->pending, bytes + kRequestOverhead, arrival, last_run_);
 }
 
 // ---- Handshakes

@@ -8,9 +8,16 @@
 //   the log and the workers. Its further input waits, and TCP's flow control stops the client.
 // - Writes. If too many of them wait, the busy clients are refused (write_queue.h).
 // - Handshakes. An IP address may begin only a certain number of TLS handshakes per second.
-// - Connections and memory. If all clients together exceed a limit, the client with the largest
-//   part loses a connection.
-// - Large responses. The clients take turns in their queue (server/grpc/response_memory.h).
+// - Memory. Messages wait for it, and the clients take turns (server/grpc/message_memory.h). The
+//   connections themselves have a limit, L:
+//
+//       buffers above L / 8       no input is read ahead
+//       buffers above L / 4       responses wait earlier, also the small ones
+//       fixed costs above L / 2   the port is full, as at its limit of connections
+//       both together above L     the client with the most memory loses a connection
+//
+// - New connections, which have not sent a request yet, share another L / 4. If they exceed it, the
+//   client that uses most of it loses its oldest one. So strangers cannot displace the others.
 #pragma once
 
 #include <cstddef>
@@ -41,13 +48,22 @@ struct ClientShare {
   rpc::ClientId id = 0;
   std::string address;
   TokenBucket handshake_limit;
-  Connections connections = {};
+  Connections connections = {};      // those that have sent a request
+  Connections new_connections = {};  // the oldest first
   Connections waiting_for_handshake = {};
   Connections waiting_for_turn = {};
   Duration used_time{0};
   bool is_scheduled = false;  // the client has its turn, or is in `ready_` or `paused_`
   std::size_t memory = 0;
+  std::size_t new_memory = 0;  // of `new_connections`
   PendingTotals pending = {};
+};
+
+struct ConnectionMemory {
+  [[nodiscard]] std::size_t total() const { return fixed + buffers; }
+
+  std::size_t fixed = 0;  // what the connection keeps while it is idle
+  std::size_t buffers = 0;
 };
 
 // A connection whose consumption FairShares counts.
@@ -61,30 +77,39 @@ class MeteredConnection {
   // Processes a small part of the input. If more remains, calls FairShares::request_turn().
   virtual void take_turn() = 0;
   // Closes the connection, and calls FairShares::remove().
-  virtual void close() = 0;
+  virtual void cut_off(rpc::CutOff why) = 0;
 
  private:
   friend class FairShares;
   using Position = std::list<MeteredConnection*>::iterator;
 
   ClientShare* client_ = nullptr;
+  rpc::ConnectionId id_ = 0;
+  bool is_new_ = true;
   Position in_connections_;
   ClientShare::Connections* queue_ = nullptr;
   Position in_queue_;
-  std::size_t memory_ = 0;
+  ConnectionMemory memory_;
 };
 
 class FairShares {
  public:
-  // Requires: `options` and `responses` outlive this object.
-  FairShares(const HttpOptions& options, std::size_t max_connections,
-             const rpc::ResponseMemory& responses)
-      : options_(options), max_connections_(max_connections), responses_(responses) {}
+  struct Limits {
+    std::size_t connections = 0;
+    std::size_t memory = 0;
+  };
+  // `messages` learns when memory is short, unless it is null. Requires: `options` and `messages`
+  // outlive this object.
+  FairShares(const HttpOptions& options, Limits limits, rpc::MessageMemory* messages = nullptr)
+      : options_(options), limits_(limits), messages_(messages) {}
 
-  // Returns whether a new connection from `peer`, such as `10.0.0.1:4242`, may be added. At the
-  // limit, first closes a connection of the client with the most connections.
+  // Returns whether a new connection from `peer`, such as `10.0.0.1:4242`, may be added. If the
+  // port is full, first closes another new connection, or one of the client with the most
+  // connections.
   bool make_room_for(const std::string& peer);
   void add(MeteredConnection& connection, const std::string& peer);
+  // Records that a connection has sent the head of a request, so that it is no longer new.
+  void on_request(MeteredConnection& connection);
   // Removes a connection. Further calls for this connection have no effect.
   void remove(MeteredConnection& connection);
 
@@ -105,10 +130,12 @@ class FairShares {
   [[nodiscard]] std::uint64_t accepted_writes() const { return writes_.accepted(); }
   // Returns whether a connection may read more input although `buffered` bytes wait for their turn.
   [[nodiscard]] bool may_read_ahead(std::size_t buffered) const;
-  // Records the memory of a connection. If all connections together exceed the limit, closes some
-  // of them, which may include this one. The limit falls to a quarter of max_connection_memory
-  // while the index and the large responses need the other three quarters.
-  void set_memory(MeteredConnection& connection, std::size_t bytes);
+  // Records the memory of a connection. Above a limit, closes connections, perhaps also this one.
+  void set_memory(MeteredConnection& connection, ConnectionMemory memory);
+  [[nodiscard]] bool is_short_of_memory() const { return memory_.buffers > limits_.memory / 4; }
+  // Returns whether the client uses less than half of the memory, so that more requests may wait.
+  [[nodiscard]] bool may_wait(const MeteredConnection& connection) const;
+  [[nodiscard]] static rpc::MemoryOwner memory_owner(const MeteredConnection& connection);
 
   // Gives turns to the waiting connections for a short time. Returns the time at which it must be
   // called again. `clock` returns the current time.
@@ -120,7 +147,9 @@ class FairShares {
   void link(MeteredConnection& connection, ClientShare& client);
   static void enqueue(MeteredConnection& connection, ClientShare::Connections& queue);
   static void dequeue(MeteredConnection& connection);
-  [[nodiscard]] const ClientShare& heaviest_client() const;
+  void count_memory(MeteredConnection& connection, ConnectionMemory memory);
+  [[nodiscard]] const ClientShare& client_with_most(std::size_t ClientShare::* memory) const;
+  bool close_new_connection();
   bool admit_handshake(ClientShare& client, Instant now) const;
   Instant admit_waiting_handshakes(Instant now);
   void schedule(ClientShare& client);
@@ -128,16 +157,17 @@ class FairShares {
   void forget_clients(Instant now);
 
   const HttpOptions& options_;
-  const std::size_t max_connections_;
-  const rpc::ResponseMemory& responses_;
+  const Limits limits_;
+  rpc::MessageMemory* const messages_;
   std::map<std::pair<std::string, std::string>, ClientShare> clients_;  // by address and user
   std::set<ClientShare*, std::less<>> with_waiting_handshakes_;
   std::multimap<Duration, ClientShare*> ready_;          // by used time
   std::deque<std::pair<Instant, ClientShare*>> paused_;  // with the end of the pause
   Duration min_used_time_{0};                            // of the client that had the last turn
-  rpc::ClientId last_id_ = 0;
+  std::uint64_t last_id_ = 0;                            // of a client or a connection
   std::size_t connections_ = 0;
-  std::size_t memory_ = 0;
+  ConnectionMemory memory_;  // without the new connections
+  std::size_t new_memory_ = 0;
   WriteQueue writes_{options_};
   Instant last_run_;
   Instant next_cleanup_;

@@ -26,7 +26,7 @@ class FairSharesTest : public ::testing::Test {
         test.shares.request_turn(*this);
       }
     }
-    void close() override {
+    void cut_off(rpc::CutOff /*why*/) override {
       is_closed = true;
       test.shares.remove(*this);
     }
@@ -38,8 +38,14 @@ class FairSharesTest : public ::testing::Test {
     int turns = 0;
   };
 
-  BusyConnection& connect(const std::string& address) {
+  // Adds a connection that has sent no request.
+  BusyConnection& accept(const std::string& address, std::size_t memory = 0) {
     shares.add(connections.emplace_back(*this), address + ":" + std::to_string(connections.size()));
+    shares.set_memory(connections.back(), {.fixed = memory});
+    return connections.back();
+  }
+  BusyConnection& connect(const std::string& address, std::size_t memory = 0) {
+    shares.on_request(accept(address, memory));
     return connections.back();
   }
   BusyConnection& send_from(const std::string& address, const std::string& user = {}) {
@@ -57,10 +63,8 @@ class FairSharesTest : public ::testing::Test {
   }
 
   HttpOptions options;
-  const std::shared_ptr<rpc::ResponseMemory> memory = std::make_shared<rpc::ResponseMemory>(
-      rpc::ResponseLimits{.memory_with_index = std::uint64_t{1} << 30U});
-  rpc::ResponseMemory& responses = *memory;
-  FairShares shares{options, 200, responses};
+  rpc::MessageMemory messages;
+  FairShares shares{options, {.connections = 200, .memory = 1000}, &messages};
   Instant now{seconds{100}};
   std::deque<BusyConnection> connections;
 };
@@ -118,7 +122,7 @@ TEST_F(FairSharesTest, AClientWithManyPendingRequestsPausesUntilTheyEnd) {
 TEST_F(FairSharesTest, RequestsStayPendingAfterTheirConnectionIsClosed) {
   BusyConnection& first = connect("a");
   auto ticket = shares.admit_request(first, options.max_pending_bytes);
-  first.close();
+  first.cut_off(rpc::CutOff::kTimeout);
   run_for(seconds{60});
   EXPECT_FALSE(shares.admit_request(connect("a"), 1));
   EXPECT_TRUE(shares.admit_request(connect("b"), 1));
@@ -152,52 +156,48 @@ TEST_F(FairSharesTest, AtTheLimitTheClientWithTheMostConnectionsLosesOne) {
 }
 
 TEST_F(FairSharesTest, AtTheLimitTheClientWithTheMostMemoryLosesItsLargestConnection) {
-  options.max_connection_memory = 100;
   BusyConnection& small = connect("a");
   BusyConnection& medium = connect("a");
   BusyConnection& large = connect("b");
-  shares.set_memory(small, 25);
-  shares.set_memory(medium, 35);
-  shares.set_memory(large, 40);
-  EXPECT_FALSE(medium.is_closed);
-  shares.set_memory(large, 45);
+  shares.set_memory(small, {.buffers = 250});
+  shares.set_memory(medium, {.buffers = 350});
+  shares.set_memory(large, {.buffers = 400});
+  EXPECT_FALSE(medium.is_closed || shares.may_wait(small));
+  EXPECT_TRUE(shares.may_wait(large));
+  shares.set_memory(large, {.buffers = 450});
   EXPECT_TRUE(medium.is_closed);
   EXPECT_FALSE(small.is_closed || large.is_closed);
 }
 
-TEST_F(FairSharesTest, ConnectionsKeepAQuarterOfTheirMemoryIfTheIndexAndResponsesNeedTheRest) {
-  options.max_connection_memory = 100;
-  BusyConnection& small = connect("a");
-  BusyConnection& large = connect("b");
-  responses.set_index_bytes(responses.limits().memory_with_index);
-  shares.set_memory(large, 20);
-  shares.set_memory(small, 5);
-  EXPECT_FALSE(large.is_closed);
-  shares.set_memory(small, 6);
-  EXPECT_TRUE(large.is_closed);
-  EXPECT_FALSE(small.is_closed);
+TEST_F(FairSharesTest, SmallResponsesWaitEarlierLongBeforeAConnectionIsClosed) {
+  BusyConnection& slow = connect("a", 200);
+  shares.set_memory(slow, {.fixed = 200, .buffers = 250});
+  EXPECT_EQ(messages.room(SIZE_MAX, 1), SIZE_MAX);
+  shares.set_memory(slow, {.fixed = 200, .buffers = 251});
+  EXPECT_EQ(messages.room(SIZE_MAX, 1), messages.limits().small_bytes);
+  shares.remove(slow);
+  EXPECT_EQ(messages.room(SIZE_MAX, 1), SIZE_MAX);
 }
 
-TEST_F(FairSharesTest, AnOrdinaryListDoesNotPayForStalledWatchesWhileTheIndexIsFull) {
-  options.max_connection_memory = 100;
-  BusyConnection& listing = connect("a");
-  BusyConnection& stalled = connect("b");
-  responses.set_index_bytes(responses.limits().memory_with_index);
-  const rpc::Permit permit = responses.try_acquire(shares.admit_request(listing, 1)->client, 75);
-  shares.set_memory(stalled, 30);
-  EXPECT_TRUE(stalled.is_closed);
-  EXPECT_FALSE(listing.is_closed);
+TEST_F(FairSharesTest, IdleConnectionsFillThePortWithHalfOfItsMemory) {
+  while (shares.make_room_for("a:1")) {
+    connect("a", 100);
+  }
+  EXPECT_EQ(connections.size(), 5U);
 }
 
-TEST_F(FairSharesTest, TheClientWhoseLargeResponseTakesTheMemoryLosesItsConnection) {
-  options.max_connection_memory = 100;
-  BusyConnection& frozen = connect("a");
-  BusyConnection& honest = connect("b");
-  const rpc::Permit permit = responses.try_acquire(shares.admit_request(frozen, 1)->client,
-                                                   responses.limits().memory_with_index);
-  shares.set_memory(honest, 50);
-  EXPECT_TRUE(frozen.is_closed);
-  EXPECT_FALSE(honest.is_closed);
+TEST_F(FairSharesTest, AFloodOfNewConnectionsDisplacesOnlyItsOwnOldestOnes) {
+  const BusyConnection& established = connect("a", 200);
+  const BusyConnection& honest = accept("b", 50);
+  for (const std::size_t memory : {100U, 1U}) {  // the limit of the memory, and that of the number
+    for (int i = 0; i < 300; ++i) {
+      ASSERT_TRUE(shares.make_room_for("a:1"));
+      EXPECT_FALSE(accept("a", memory).is_closed);
+    }
+    const auto open = std::ranges::count(connections, false, &BusyConnection::is_closed);
+    EXPECT_EQ(open, memory == 1 ? 200 : 4);
+  }
+  EXPECT_FALSE(established.is_closed || honest.is_closed);
 }
 
 }  // namespace

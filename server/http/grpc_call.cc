@@ -114,8 +114,13 @@ GrpcCall::GrpcCall(const CallContext& call_context, Exchange& exchange, const rp
 }
 
 void GrpcCall::received(std::string_view bytes) {
+  const std::size_t received = bytes.size();
+  if (has_request_permit()) {
+    reader_.reserve();
+  }
   std::string_view message;
   while (!is_over() && reader_.next(bytes, message)) {
+    release_request_permit();  // the limit for pending requests takes over
     const std::size_t limit = call_context_.options.max_message_fields;
     if (message.size() > limit &&
         !rpc::has_at_most_fields(message, *rpc::descriptor_of(method_.path).input_type(), limit)) {
@@ -129,6 +134,7 @@ void GrpcCall::received(std::string_view bytes) {
     fail(*reader_.failed());
     return;
   }
+  on_body(received, reader_.expected());
   expect_more(reader_.is_within() || lacks_message());
 }
 
@@ -149,7 +155,11 @@ void GrpcCall::put_message(rpc::Message message) {
   exchange_.write(std::move(message));
 }
 
+// The call lives until the client has read its end, but an incomplete request has lost its permit.
 void GrpcCall::put_end(const rpc::Status& status) {
+  if (reader_.is_within()) {
+    reader_.clear();
+  }
   if (responded_) {
     exchange_.finish(trailers_of(status));
   } else {

@@ -15,7 +15,9 @@ class GrpcCall final : public ServerCall {
 
   void received(std::string_view bytes) override;
   void ended() override;
-  [[nodiscard]] std::size_t buffered() const override { return reader_.buffered(); }
+  [[nodiscard]] std::size_t buffered() const override {
+    return has_request_permit() ? 0 : reader_.buffered();
+  }
 
  private:
   void put_message(rpc::Message message) override;

@@ -187,7 +187,8 @@ class LargeResponseTest : public ::testing::Test {
     client.reads = false;
     client.exchange();
     const rpc::Reply reply = world.seen.held.at(0);
-    reply.send(Bytes::copy_of(std::string(kLarge, 'v')), world.memory().try_acquire(0, kLarge));
+    reply.send(Bytes::copy_of(std::string(kLarge, 'v')),
+               world.memory().responses(kLarge).try_acquire({}, kLarge));
     reply.finish({});
     client.exchange();
   }
@@ -201,14 +202,100 @@ class LargeResponseTest : public ::testing::Test {
     client.exchange();
   }
   void let_another_response_wait() {
-    world.memory().acquire(1, kLarge, [this](const rpc::Permit&) { is_other_granted = true; });
+    world.memory().responses(kLarge).acquire(
+        {2}, kLarge, [this](const rpc::Permit&) { is_other_granted = true; });
   }
 
   bool is_other_granted = false;
-  World world{{}, {.small_bytes = 50'000, .large_memory = kLarge, .connection_bytes = 20'000}};
+  World world{{}, {.ordinary_bytes = 50'000, .large_memory = kLarge, .connection_bytes = 20'000}};
   Http2Client client{world, SIZE_MAX, 4000};
   const std::int32_t large = client.call(kRange, {range_of("hold")});
 };
+
+TEST(OrdinaryResponse, MayStayUnreadOnlyUntilAnotherOneWaits) {
+  World world{{}, {.ordinary_memory = 100'000}};
+  rpc::MemoryQueue& queue = world.memory().responses(100'000);
+  Http2Client client{world, SIZE_MAX, 4000};
+  client.reads = false;
+  const auto call = client.call(kRange, {range_of("hold")});
+  client.exchange();
+  world.seen.held.at(0).send(Bytes::copy_of(std::string(100'000, 'v')),
+                             queue.try_acquire({1}, 100'000));
+  const auto pass_a_check = [&] {
+    client.exchange();
+    world.pass(world.memory().limits().short_timeout());
+    client.exchange();
+  };
+  for (int i = 0; i < 20; ++i) {
+    pass_a_check();
+  }
+  EXPECT_FALSE(client.heard(call).closed);
+  bool is_granted = false;
+  queue.acquire({2}, 100'000, [&](const rpc::Permit&) { is_granted = true; });
+  pass_a_check();
+  EXPECT_TRUE(is_granted);
+  EXPECT_EQ(client.heard(call).error, NGHTTP2_INTERNAL_ERROR);
+}
+
+// Another client holds the memory for requests.
+class LargeRequestTest : public ::testing::Test {
+ protected:
+  static constexpr std::size_t kBytes = 1'000'000;
+
+  std::int32_t begin_request(std::size_t sent_bytes) {
+    const std::string body = framed(range_of(std::string(kBytes, 'k')));
+    const auto id = client.call(kRange, {}, {}, /*all=*/false);
+    client.say(id, body.substr(0, sent_bytes), sent_bytes >= body.size());
+    client.exchange();
+    return id;
+  }
+  void pass(Duration time) {
+    world.pass(time);
+    client.exchange();
+  }
+
+  World world{{}, {.request_memory = kBytes}};
+  rpc::MemoryQueue& requests = world.memory().requests();
+  rpc::Permit other = requests.try_acquire({2}, kBytes);
+  Http2Client client{world};
+};
+
+TEST_F(LargeRequestTest, WaitsWithoutADeadlineAndLetsSmallOnesPass) {
+  std::vector<std::int32_t> large(300);  // their first parts exceed the window of the connection
+  std::ranges::generate(large, [this] { return begin_request(100'000); });
+  const auto whole = begin_request(SIZE_MAX);
+  const auto small = client.call(kRange, {range_of("a")});
+  pass(10 * world.options().body_deadline);
+  EXPECT_EQ(client.heard(small).status(), "0");
+  EXPECT_EQ(requests.waiting(), large.size() + 1);
+  std::ranges::for_each(large, [this](std::int32_t id) { client.cancel(id); });
+  client.exchange();
+  other.reset();
+  client.exchange();
+  EXPECT_EQ(client.heard(whole).status(), "0");
+  EXPECT_TRUE(requests.try_acquire({2}, kBytes));
+}
+
+TEST_F(LargeRequestTest, MustArriveAtAMinimumRateOnlyWhileAnotherOneWaits) {
+  other.reset();
+  const auto slow = begin_request(1000);
+  const Duration interval = world.memory().limits().short_timeout();
+  pass(interval);
+  pass(interval);
+  const auto waiting = begin_request(SIZE_MAX);
+  client.server().has_waiting_input = true;  // the server is the slow one
+  pass(interval);
+  EXPECT_EQ(client.heard(slow).status(), "none");
+  client.server().has_waiting_input = false;
+  pass(interval);
+  EXPECT_EQ(client.heard(slow).status(), "4");
+  EXPECT_EQ(client.heard(waiting).status(), "0");
+}
+
+TEST_F(LargeRequestTest, IsRefusedIfTooManyOfItsClientWait) {
+  client.server().has_memory = false;
+  EXPECT_EQ(client.heard(begin_request(SIZE_MAX)).status(), "8");
+}
 
 TEST_F(LargeResponseTest, DelaysNoSmallResponseOfItsConnection) {
   client.call(kRange, {range_of("hold")});
@@ -242,7 +329,7 @@ TEST_F(LargeResponseTest, EndsIfItsClientReadsNothing) {
   read_for_a_while(0);
   read_for_a_while(0);
   EXPECT_EQ(client.heard(large).error, NGHTTP2_INTERNAL_ERROR);
-  EXPECT_TRUE(world.memory().try_acquire(0, kLarge));
+  EXPECT_TRUE(world.memory().responses(kLarge).try_acquire({}, kLarge));
 }
 
 TEST_F(LargeResponseTest, ACancelledCallLeavesTheQueue) {
@@ -250,10 +337,10 @@ TEST_F(LargeResponseTest, ACancelledCallLeavesTheQueue) {
   client.exchange();
   world.seen.held.at(1).reserve(kLarge, [](const rpc::Permit&) { ADD_FAILURE(); });
   client.exchange();
-  EXPECT_EQ(world.memory().waiting(), 1U);
+  EXPECT_EQ(world.memory().waiting_responses(), 1U);
   client.cancel(waiter);
   client.exchange();
-  EXPECT_EQ(world.memory().waiting(), 0U);
+  EXPECT_EQ(world.memory().waiting_responses(), 0U);
 }
 
 TEST_F(LargeResponseTest, WithoutAPermitFailsOnlyItsCall) {

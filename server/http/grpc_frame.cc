@@ -37,7 +37,7 @@ bool GrpcReader::next(std::string_view& bytes, std::string_view& message) {
     return false;
   }
   if (is_whole()) {
-    buffer_.clear();
+    clear();
   }
   // Usually the whole message is in `bytes`, so it need not be copied.
   if (buffer_.empty() && bytes.size() >= kGrpcPrefix) {

@@ -29,6 +29,14 @@ class GrpcReader {
   // Returns whether the last message is incomplete.
   [[nodiscard]] bool is_within() const { return !buffer_.empty() && !is_whole(); }
   [[nodiscard]] std::size_t buffered() const { return buffer_.capacity(); }
+  // Returns the size of the incomplete message, or 0 if there is none or its size is unknown.
+  [[nodiscard]] std::size_t expected() const {
+    return is_within() && buffer_.size() >= kGrpcPrefix ? length_ : 0;
+  }
+  // Allocates the buffer for the whole incomplete message.
+  void reserve() { buffer_.reserve(kGrpcPrefix + expected()); }
+  // Drops the buffer, and with it an incomplete message.
+  void clear() { std::string{}.swap(buffer_); }
 
  private:
   [[nodiscard]] bool is_whole() const {

@@ -145,19 +145,23 @@ void Http1Session::CurrentExchange::finish(const Headers& /*trailers*/) {
   session_.advance();
 }
 
+bool Http1Session::CurrentExchange::pause_request() {
+  is_paused = session_.owner_.may_wait();
+  return is_paused;
+}
+
+void Http1Session::CurrentExchange::resume_request(std::size_t /*bytes*/) {
+  is_paused = false;
+  session_.advance();
+}
+
 // ---- The session
 
 Http1Session::Http1Session(SessionContext& context, SessionOwner& owner)
     : context_(context),
       owner_(owner),
       parser_(context.options.max_header_bytes),
-      alarm_([this](Instant) {
-        if (is_idle() && owner_.client_is_reading()) {
-          wait_for_client();
-        } else {
-          owner_.on_timeout();
-        }
-      }) {
+      alarm_([this](Instant) { on_timeout(); }) {
   wait_for_client();
 }
 
@@ -185,7 +189,7 @@ void Http1Session::advance() {
   if (has_ended_) {
     pending_.clear();
   } else {
-    owner_.want(pending_.size() <= kMaxPending);
+    owner_.want(pending_.size() <= kMaxPending && !is_paused());
   }
   wait_for_client();
   owner_.has_output();
@@ -230,6 +234,8 @@ bool Http1Session::process_next(std::string_view& bytes) {
 
 void Http1Session::begin_exchange() {
   owner_.confirm_protocol();
+  owner_.on_request();
+  largest_head_ = std::max(largest_head_, parser_.head().bytes());
   current_ = std::make_unique<CurrentExchange>(*this, parser_);
   current_->receiver = context_.router.begin(*current_);
   if (parser_.expects_continue() && !current_->finished) {
@@ -249,6 +255,7 @@ void Http1Session::end_exchange() {
 }
 
 void Http1Session::refuse() {
+  context_.options.on_cut_off(owner_.peer(), rpc::CutOff::kProtocol);
   read_everything_ = false;
   // If the response has begun, the error can no longer be reported to the client.
   const bool can_respond = !current_ || !current_->has_answered;
@@ -266,7 +273,7 @@ void Http1Session::wait_for_client() {
   const Instant now = context_.now();
   if (is_idle()) {
     context_.wheel.set(alarm_, now + options.idle_deadline);
-  } else if (current_ && current_->received_all) {
+  } else if (is_paused() || (current_ && current_->received_all)) {
     alarm_.cancel();
   } else if (current_) {
     context_.wheel.set(alarm_, now + options.body_deadline);
@@ -275,6 +282,15 @@ void Http1Session::wait_for_client() {
     context_.wheel.set(alarm_, now + options.header_deadline);
   }
   head_begun_ = !current_ && !parser_.is_between();
+}
+
+void Http1Session::on_timeout() {
+  if (owner_.is_input_waiting() || (is_idle() && owner_.client_is_reading())) {
+    head_begun_ = false;
+    wait_for_client();
+  } else {
+    owner_.cut_off(is_idle() && unsent() == 0 ? rpc::CutOff::kIdle : rpc::CutOff::kTimeout);
+  }
 }
 
 std::string_view Http1Session::produce() {
@@ -296,7 +312,9 @@ std::string_view Http1Session::produce() {
 
 std::size_t Http1Session::memory() const {
   const std::size_t body = current_ && current_->receiver ? current_->receiver->buffered() : 0;
-  return pending_.size() + body + out_.memory();
+  // The parser has a buffer for the head, and one for a line. The exchange has a copy of the head.
+  const std::size_t head = head_begun_ ? context_.options.max_header_bytes : largest_head_;
+  return 3 * head + pending_.size() + body + out_.memory() + piece_.size();
 }
 
 void Http1Session::drain() {

@@ -26,6 +26,7 @@ class Http1Session final : public Session {
 
   void receive(std::string_view bytes) override;
   std::string_view produce() override;
+  [[nodiscard]] std::size_t fixed_memory() const override { return sizeof(*this); }
   [[nodiscard]] std::size_t memory() const override;
   [[nodiscard]] bool is_over() const override { return has_ended_ && unsent() == 0; }
   [[nodiscard]] bool has_read_everything() const override { return read_everything_; }
@@ -48,14 +49,23 @@ class Http1Session final : public Session {
     void write(rpc::Message part) override;
     void finish(const Headers& trailers) override;
     void respond_only(int status, const Headers& fields) override;
-    void reset_call() override { session_.owner_.on_timeout(); }
+    void reset_call() override { session_.owner_.cut_off(rpc::CutOff::kSlowCall); }
     rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) override {
       return session_.owner_.admit_request(bytes, overload);
+    }
+    [[nodiscard]] rpc::MemoryOwner memory_owner() const override {
+      return session_.owner_.memory_owner();
+    }
+    [[nodiscard]] bool pause_request() override;
+    void resume_request(std::size_t bytes) override;
+    [[nodiscard]] bool is_input_waiting() const override {
+      return session_.owner_.is_input_waiting();
     }
     [[nodiscard]] std::size_t unsent() const override { return session_.unsent(); }
 
     std::unique_ptr<Receiver> receiver;
     bool received_all = false;  // the receiver has the whole request
+    bool is_paused = false;     // the request waits for a permit
     bool finished = false;
     bool has_answered = false;  // the head of the response was written
 
@@ -79,7 +89,11 @@ class Http1Session final : public Session {
   void begin_exchange();
   void end_exchange();
   void refuse();
+  [[nodiscard]] bool is_paused() const {
+    return current_ && current_->is_paused && !current_->finished;
+  }
   void wait_for_client();
+  void on_timeout();
 
   SessionContext& context_;
   SessionOwner& owner_;
@@ -90,7 +104,8 @@ class Http1Session final : public Session {
   std::vector<std::unique_ptr<CurrentExchange>> finished_;
   std::string pending_;  // received, but not parsed yet
   OutputQueue out_{context_.run_in_background};
-  std::string piece_;  // the last result of produce()
+  std::size_t largest_head_ = 0;  // the parser keeps the memory of a head for the next one
+  std::string piece_;             // the last result of produce()
   bool advancing_ = false;
   bool last_ = false;  // no further request is served
   bool has_ended_ = false;

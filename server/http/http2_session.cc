@@ -93,9 +93,10 @@ Http2Session::Http2Session(SessionContext& context, SessionOwner& owner)
       owner_(owner),
       pings_(context.options.min_ping_interval),
       resets_(context.options.reset_burst, context.options.resets_a_second),
-      backlog_(std::make_shared<rpc::SendBacklog>(context.responses.connection_bytes)),
+      backlog_(std::make_shared<rpc::SendBacklog>(context.memory.limits().connection_bytes,
+                                                  context.memory)),
       last_received_(context.now()),
-      head_alarm_([this](Instant) { owner_.on_timeout(); }),
+      head_alarm_([this](Instant now) { on_head_timeout(now); }),
       keepalive_alarm_([this](Instant now) { check_alive(now); }),
       notice_alarm_([this](Instant) { send_last_goaway(); }) {
   const auto callbacks = Callbacks::make();
@@ -149,7 +150,25 @@ bool Http2Session::reads_while_full() const {
   return nghttp2_session_get_outbound_queue_size(handle_) < context_.options.max_waiting_frames;
 }
 
-std::size_t Http2Session::memory() const { return request_bytes_ + backlog_->unsent(); }
+// nghttp2 keeps a buffer for one frame, and the tables of the header compression.
+std::size_t Http2Session::fixed_memory() const { return std::size_t{24} << 10U; }
+
+// A few compressed bytes can fill a head, and nghttp2 buffers its next field. So an unfinished head
+// counts with the most that it can take.
+std::size_t Http2Session::memory() const {
+  constexpr std::size_t kFrameMemory = 256;
+  const std::size_t head = head_alarm_.is_set() ? 3 * context_.options.max_header_bytes : 0;
+  return request_bytes_ + head + backlog_->unsent() +
+         kFrameMemory * nghttp2_session_get_outbound_queue_size(handle_);
+}
+
+void Http2Session::on_head_timeout(Instant now) {
+  if (owner_.is_input_waiting()) {
+    context_.wheel.set(head_alarm_, now + context_.options.header_deadline);
+  } else {
+    owner_.cut_off(rpc::CutOff::kTimeout);
+  }
+}
 
 void Http2Session::receive(std::string_view bytes) {
   if (state_ == Http2State::kBroken || state_ == Http2State::kEnding) {
@@ -239,6 +258,7 @@ void Http2Session::frame_received(const nghttp2_frame& frame) {
       head_alarm_.cancel();
       if (Http2Stream* begun = stream(frame.hd.stream_id);
           begun != nullptr && frame.headers.cat == NGHTTP2_HCAT_REQUEST) {
+        owner_.on_request();
         begun->begin();
       }
       break;
@@ -253,6 +273,9 @@ void Http2Session::frame_received(const nghttp2_frame& frame) {
 }
 
 void Http2Session::frame_sent(const nghttp2_frame& frame) {
+  if (frame.hd.type == NGHTTP2_GOAWAY && frame.goaway.error_code != NGHTTP2_NO_ERROR) {
+    context_.options.on_cut_off(owner_.peer(), rpc::CutOff::kProtocol);
+  }
   if (frame.hd.type != NGHTTP2_HEADERS && frame.hd.type != NGHTTP2_DATA) {
     return;
   }
@@ -303,7 +326,7 @@ void Http2Session::check_alive(Instant now) {
     if (owner_.client_is_reading()) {
       context_.wheel.set(keepalive_alarm_, now + options.keepalive_timeout);
     } else {
-      owner_.on_timeout();
+      owner_.cut_off(rpc::CutOff::kTimeout);
     }
     return;
   }

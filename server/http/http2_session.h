@@ -97,6 +97,7 @@ class Http2Session final : public Session, public CallbackExceptions<Http2Sessio
   void receive(std::string_view bytes) override;
   std::string_view produce() override;
   [[nodiscard]] bool reads_while_full() const override;
+  [[nodiscard]] std::size_t fixed_memory() const override;
   [[nodiscard]] std::size_t memory() const override;
   [[nodiscard]] bool is_over() const override;
   [[nodiscard]] bool has_read_everything() const override { return state_ == Http2State::kGoing; }
@@ -107,12 +108,8 @@ class Http2Session final : public Session, public CallbackExceptions<Http2Sessio
 
   [[nodiscard]] nghttp2_session* handle() { return handle_; }
   [[nodiscard]] SessionContext& context() { return context_; }
-  [[nodiscard]] std::string peer() const { return owner_.peer(); }
-  [[nodiscard]] std::string user() const { return owner_.user(); }
+  [[nodiscard]] SessionOwner& owner() const { return owner_; }
   void has_output() { owner_.has_output(); }
-  rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) {
-    return owner_.admit_request(bytes, overload);
-  }
   // Reports that the memory for the request of a stream has changed.
   void count_request(std::size_t before, std::size_t after) { request_bytes_ += after - before; }
   // Reports that the receiver has processed `bytes` bytes. This opens the flow-control windows of
@@ -134,6 +131,7 @@ class Http2Session final : public Session, public CallbackExceptions<Http2Sessio
   void end_stream(std::int32_t id);
   void frame_received(const nghttp2_frame& frame);
   void frame_sent(const nghttp2_frame& frame);
+  void on_head_timeout(Instant now);
   void ping_received(bool is_answer);
   void refuse_pings();
   void send_last_goaway();

@@ -123,7 +123,8 @@ Http2Stream::~Http2Stream() {
 // ---- The request
 
 void Http2Stream::count_request() {
-  const std::size_t bytes = kOverhead + request_.bytes() + (receiver_ ? receiver_->buffered() : 0);
+  const std::size_t bytes =
+      kOverhead + 2 * request_.bytes() + (receiver_ ? receiver_->buffered() : 0);
   session_.count_request(std::exchange(request_bytes_, bytes), bytes);
 }
 
@@ -159,7 +160,12 @@ void Http2Stream::received(std::string_view bytes) {
     receiver_->received(bytes);
     count_request();
   }
-  session_.consume(id_, bytes.size());
+  if (is_paused_ && !finished_) {  // the other calls still need the window of the connection
+    withheld_bytes_ += bytes.size();
+    nghttp2_session_consume_connection(session_.handle(), bytes.size());
+  } else {
+    session_.consume(id_, bytes.size());
+  }
   dropped_ += finished_ ? bytes.size() : 0;
   if (drops_request_ && dropped_ > kMaxDiscardedBytes) {
     drops_request_ = false;
@@ -169,6 +175,26 @@ void Http2Stream::received(std::string_view bytes) {
     refuse_malformed();
   }
 }
+
+bool Http2Stream::pause_request() {
+  is_paused_ = session_.owner().may_wait();
+  return is_paused_;
+}
+
+// Opens the window for the whole message, so that a distant client needs no further round trips.
+void Http2Stream::resume_request(std::size_t bytes) {
+  is_paused_ = false;
+  nghttp2_session_consume_stream(session_.handle(), id_, std::exchange(withheld_bytes_, 0));
+  const std::size_t window = bytes + session_.context().options.stream_window;
+  nghttp2_session_set_local_window_size(
+      session_.handle(), NGHTTP2_FLAG_NONE, id_,
+      static_cast<std::int32_t>(std::min<std::size_t>(window, INT32_MAX)));
+  session_.has_output();
+}
+
+bool Http2Stream::is_input_waiting() const { return session_.owner().is_input_waiting(); }
+
+rpc::MemoryOwner Http2Stream::memory_owner() const { return session_.owner().memory_owner(); }
 
 bool Http2Stream::keeps_reading_request() {
   drops_request_ = !request_.get("content-type").starts_with("application/grpc") &&
@@ -195,14 +221,14 @@ void Http2Stream::lost() {
 
 // ---- The response
 
-std::string Http2Stream::peer() const { return session_.peer(); }
+std::string Http2Stream::peer() const { return session_.owner().peer(); }
 
-std::string Http2Stream::user() const { return session_.user(); }
+std::string Http2Stream::user() const { return session_.owner().user(); }
 
 std::shared_ptr<rpc::SendBacklog> Http2Stream::backlog() const { return session_.backlog(); }
 
 rpc::RequestTicket Http2Stream::admit_request(std::size_t bytes, rpc::OverloadClass overload) {
-  return session_.admit_request(bytes, overload);
+  return session_.owner().admit_request(bytes, overload);
 }
 
 void Http2Stream::count_unsent() {
@@ -253,6 +279,7 @@ void Http2Stream::finish(const Headers& trailers) {
 
 // After this error code, etcd's clients resume a watch, and do not repeat a write.
 void Http2Stream::reset_call() {
+  session_.context().options.on_cut_off(peer(), rpc::CutOff::kSlowCall);
   finished_ = true;
   is_aborted_ = true;
   queue_.clear();

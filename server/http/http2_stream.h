@@ -2,7 +2,7 @@
 //
 // The parts of the response wait in a queue, without being copied. nghttp2 reads from the queue
 // when the client's flow-control windows have room. When the receiver has processed received data,
-// the session opens the client's window again.
+// the session opens the client's window again, unless the request waits for a permit.
 #pragma once
 
 #include <cstdint>
@@ -83,6 +83,10 @@ class Http2Stream final : public Exchange {
   void respond_only(int status, const Headers& fields) override;
   void reset_call() override;
   rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) override;
+  [[nodiscard]] rpc::MemoryOwner memory_owner() const override;
+  [[nodiscard]] bool pause_request() override;
+  void resume_request(std::size_t bytes) override;
+  [[nodiscard]] bool is_input_waiting() const override;
   [[nodiscard]] std::size_t unsent() const override { return queue_.unsent(); }
   [[nodiscard]] std::shared_ptr<rpc::SendBacklog> backlog() const override;
 
@@ -104,8 +108,10 @@ class Http2Stream final : public Exchange {
   Headers request_;
   Headers trailers_;
   std::unique_ptr<Receiver> receiver_;
-  std::size_t request_bytes_ = 0;  // the memory that the session has counted for the request
+  std::size_t request_bytes_ = 0;   // the memory that the session has counted for the request
+  std::size_t withheld_bytes_ = 0;  // of the stream's window, while the request is paused
 
+  bool is_paused_ = false;
   bool headers_too_large_ = false;
   bool responded_ = false;
   bool finished_ = false;

@@ -196,6 +196,7 @@ GatewayCall::GatewayCall(const CallContext& call_context, Exchange& exchange, co
       splitter_(text_limit(method_, call_context.options)) {
   channel().max_message_bytes =
       std::min(channel().max_message_bytes, call_context.options.max_json_answer_bytes);
+  channel().copies_messages = true;
   begin();
   expect_more(lacks_message());
 }
@@ -210,7 +211,18 @@ void GatewayCall::received(std::string_view bytes) {
   }
   splitter_.add(bytes);
   take_objects();
+  on_body(bytes.size(), expected_bytes());
   expect_more(splitter_.is_within() || awaits_object());
+}
+
+// Returns the size that an incomplete object may reach, or 0 while it is small.
+std::size_t GatewayCall::expected_bytes() const {
+  if (!splitter_.is_within() || splitter_.buffered() < kLong) {
+    return 0;
+  }
+  const std::size_t limit = text_limit(method_, call_context_.options);
+  const auto length = parse_integer<std::size_t>(exchange_.request().get("content-length"));
+  return std::min(length.value_or(limit), limit);
 }
 
 void GatewayCall::ended() {
@@ -235,6 +247,7 @@ void GatewayCall::take_objects() {
     if (!object) {
       break;
     }
+    release_request_permit();
     parse_object(std::move(*object));
   }
   if (!method_.client_streams && !awaits_object()) {
@@ -311,6 +324,9 @@ void GatewayCall::put_message(rpc::Message message) {
 }
 
 void GatewayCall::put_end(const rpc::Status& status) {
+  if (splitter_.is_within()) {  // the incomplete request has lost its permit
+    splitter_ = JsonSplitter{text_limit(method_, call_context_.options)};
+  }
   const int web_status = web_status_of(status.code);
   rpc::Message result = std::move(result_);  // the call lives on until its client has read an error
   if (responded_) {

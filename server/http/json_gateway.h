@@ -55,7 +55,9 @@ class GatewayCall final : public ServerCall {
 
   void received(std::string_view bytes) override;
   void ended() override;
-  [[nodiscard]] std::size_t buffered() const override { return splitter_.buffered(); }
+  [[nodiscard]] std::size_t buffered() const override {
+    return has_request_permit() ? 0 : splitter_.buffered();
+  }
 
  private:
   class LongRequest;
@@ -65,6 +67,7 @@ class GatewayCall final : public ServerCall {
   void put_message(rpc::Message message) override;
   void put_end(const rpc::Status& status) override;
 
+  [[nodiscard]] std::size_t expected_bytes() const;
   void take_objects();
   void parse_object(std::string text);
   void pass_parsed(const rpc::ReplyPart& parsed);

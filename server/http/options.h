@@ -5,10 +5,12 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
 #include "quorate/time.h"
+#include "server/grpc/cut_off.h"
 #include "server/grpc/status.h"
 
 namespace quorate::http {
@@ -19,8 +21,9 @@ struct HttpOptions {
   // The maximum number of connections to ports that serve only web pages. This limit is separate,
   // so that clients cannot block health checks.
   std::size_t max_page_connections = 256;
-  // The maximum memory that all connections together use for running requests and small unsent
-  // responses. Large ones have permits instead (server/grpc/response_memory.h).
+  // The maximum memory of all connections that have sent a request, with their small messages.
+  // Other messages have permits (server/grpc/message_memory.h). New connections get another
+  // quarter.
   std::size_t max_connection_memory = std::size_t{1} << 30U;
   // The number of TLS handshakes that one IP address may begin per second.
   std::uint64_t handshakes_a_second = 500;
@@ -63,7 +66,8 @@ struct HttpOptions {
   // because clients may cancel all their calls when the server stalls.
   std::uint64_t reset_burst = 10'000;
   std::uint64_t resets_a_second = 200;
-  std::uint32_t stream_window = std::uint32_t{256} << 10U;
+  // A client may send this much of a request without asking. A larger one needs a permit.
+  std::uint32_t stream_window = 65'535;
   // This window holds several times `max_queued_writes` ordinary writes. Otherwise, the excess
   // would wait in the client, where the server cannot refuse it.
   std::uint32_t connection_window = std::uint32_t{16} << 20U;
@@ -100,6 +104,10 @@ struct HttpOptions {
   // Without `allowed_hosts`, only browsers are restricted: to these names, `localhost`, and IP
   // addresses.
   std::vector<std::string> advertised_hosts;
+
+  // Receives the clients that the port cuts off. The server sets it.
+  std::function<void(const std::string& client, rpc::CutOff why)> on_cut_off =
+      [](const std::string& /*client*/, rpc::CutOff /*why*/) {};
 };
 
 }  // namespace quorate::http

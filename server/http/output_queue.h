@@ -60,11 +60,12 @@ class OutputQueue {
   }
   // Freeing a large buffer takes milliseconds, which would delay all other calls.
   void pop() {
+    constexpr std::size_t kLargeBuffer = std::size_t{4} << 20U;
     memory_ -= memory_of(parts_.front());
     rpc::Message part = std::move(parts_.front());
     parts_.pop_front();
     sent_of_first_ = 0;
-    if (part.permit && run_in_background_) {
+    if (part.permit && part.permit->bytes() > kLargeBuffer && run_in_background_) {
       run_in_background_([freed = std::move(part)] {});
     }
   }

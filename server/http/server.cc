@@ -14,6 +14,11 @@ constexpr Duration kMaxFlush{500};
 constexpr std::size_t kBuilderSize = std::size_t{64} << 10U;
 constexpr std::size_t kMinRoom = 1024;
 
+HttpOptions reporting_to(const rpc::Router& router, HttpOptions options) {
+  options.on_cut_off = std::bind_front(&rpc::Router::report_cut_off, &router);
+  return options;
+}
+
 }  // namespace
 
 // The mailbox for tasks from other actors. Replies share it, so it may outlive the server.
@@ -57,11 +62,11 @@ class Server::Mailbox final : public rpc::ReplyMailbox {
 Server::Server(env::Env& env, HttpOptions options, const rpc::Router& router,
                std::vector<ListenAddress> listen_addresses, Listening listening)
     : env_(env),
-      options_(std::move(options)),
+      options_(reporting_to(router, std::move(options))),
       gateway_(router),
       listen_addresses_(std::move(listen_addresses)),
       listening_(std::move(listening)),
-      mailbox_(std::make_shared<Mailbox>(router.response_memory())),
+      mailbox_(std::make_shared<Mailbox>(router.message_memory())),
       call_context_{options_, wheel_, [this] { return env_.now(); }, mailbox_,
                     [this](std::function<void()> work) { json_worker_.run(std::move(work)); }},
       drain_alarm_([this](Instant) { close_all(); }),
@@ -72,7 +77,7 @@ Server::Server(env::Env& env, HttpOptions options, const rpc::Router& router,
         listen_address.uses_tls() && !listen_address.permits_plain_text));
     session_contexts_.push_back(std::make_unique<SessionContext>(
         SessionContext{options_, *routers_.back(), wheel_, call_context_.now,
-                       router.response_memory()->limits(), call_context_.run_in_background}));
+                       *router.message_memory(), call_context_.run_in_background}));
   }
   actor_ = env_.start_actor("http", [this] { work(); });
   mailbox_->set_actor(actor_.get());
@@ -180,9 +185,8 @@ void Server::accept(SessionContext& context, const ListenAddress& listen_address
       std::make_unique<Connection>(context, owner, shares, std::move(stream), listen_address.layer);
   Connection* key = connection.get();
   connections_.emplace(key, std::move(connection));
-  // Wakes the actor, so that it sets its timer again: the new connection may have the earliest
-  // deadline.
-  actor_->wake();
+  // This counts the memory of the connection, and makes the actor set its timer for the deadline.
+  flush_later(*key);
 }
 
 // Removes a closed connection, but destroys it only when to_flush_ is empty, because to_flush_ may

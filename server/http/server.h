@@ -76,9 +76,12 @@ class Server final : private ConnectionOwner {
   std::vector<std::unique_ptr<SessionContext>> session_contexts_;
 
   std::vector<std::unique_ptr<env::Listener>> listeners_;
-  FairShares shares_{options_, options_.max_connections, call_context_.mailbox->memory()};
+  FairShares shares_{options_,
+                     {options_.max_connections, options_.max_connection_memory},
+                     &call_context_.mailbox->memory()};
   // For ports with only pages.
-  FairShares page_shares_{options_, options_.max_page_connections, call_context_.mailbox->memory()};
+  static constexpr std::size_t kPageMemory = std::size_t{16} << 20U;
+  FairShares page_shares_{options_, {options_.max_page_connections, kPageMemory}};
   std::unordered_map<Connection*, std::unique_ptr<Connection>> connections_;
   std::vector<Connection*> to_flush_;
   std::vector<std::unique_ptr<Connection>> closed_;

@@ -8,6 +8,13 @@
 #include "env/address.h"
 
 namespace quorate::http {
+namespace {
+
+rpc::Status too_many_requests() {
+  return {rpc::Code::kResourceExhausted, "etcdserver: too many requests"};
+}
+
+}  // namespace
 
 ServerCall::ServerCall(const CallContext& call_context, Exchange& exchange,
                        const rpc::Method& method, rpc::Metadata metadata,
@@ -18,12 +25,11 @@ ServerCall::ServerCall(const CallContext& call_context, Exchange& exchange,
       metadata_(std::move(metadata)),
       deadline_alarm_(
           [this](Instant) { fail({rpc::Code::kDeadlineExceeded, "context deadline exceeded"}); }),
-      request_timer_([this](Instant) {
-        fail({rpc::Code::kDeadlineExceeded, "the client did not complete its request in time"});
-      }) {
+      request_timer_([this](Instant now) { check_request(now); }) {
   channel_->receiver = this;
+  channel_->owner = exchange.memory_owner();
+  channel_->memory = &call_context.mailbox->memory();
   channel_->backlog = exchange.backlog();
-  channel_->room = call_context.mailbox->memory().limits().call_bytes;
   channel_->max_message_bytes = call_context.options.max_answer_bytes;
   call_context_.wheel.set(deadline_alarm_, timeout ? call_context.now() + *timeout : kNever);
   rpc::MethodCounts::add(method.counts->started, 1);
@@ -46,10 +52,8 @@ void ServerCall::begin() {
 
 rpc::RequestTicket ServerCall::admit(std::size_t bytes, rpc::OverloadClass overload) {
   rpc::RequestTicket ticket = exchange_.admit_request(bytes, overload);
-  if (ticket) {
-    channel_->client.store(ticket->client, std::memory_order_relaxed);
-  } else {
-    fail({rpc::Code::kResourceExhausted, "etcdserver: too many requests"});
+  if (!ticket) {
+    fail(too_many_requests());
   }
   return ticket;
 }
@@ -90,12 +94,79 @@ void ServerCall::pass_end() {
 }
 
 void ServerCall::expect_more(bool expected) {
-  if (expected && !has_ended_) {
+  if (request_permit_) {
+    return;  // check_request() sets the timer
+  }
+  if (expected && !has_ended_ && !leave_request_queue_) {
     call_context_.wheel.set(request_timer_,
                             call_context_.now() + call_context_.options.body_deadline);
   } else {
     request_timer_.cancel();
   }
+}
+
+void ServerCall::on_body(std::size_t received, std::size_t message_bytes) {
+  received_since_check_ += received;
+  if (message_bytes <= call_context_.options.stream_window || has_ended_ || request_permit_ ||
+      leave_request_queue_) {
+    return;
+  }
+  rpc::MemoryQueue& queue = call_context_.mailbox->memory().requests();
+  if (rpc::Permit permit = queue.try_acquire(channel_->owner, message_bytes)) {
+    on_request_permit(std::move(permit));
+    return;
+  }
+  if (!exchange_.pause_request()) {
+    fail(too_many_requests());
+    return;
+  }
+  const auto on_granted = [this, channel = channel_,
+                           mailbox = call_context_.mailbox](const rpc::Permit& permit) {
+    mailbox->put({channel, [this, permit] {
+                    if (leave_request_queue_) {  // otherwise, the message is complete already
+                      on_request_permit(permit);
+                    }
+                  }});
+  };
+  leave_request_queue_ = queue.acquire(channel_->owner, message_bytes, on_granted);
+}
+
+void ServerCall::on_request_permit(rpc::Permit permit) {
+  if (leave_request_queue_) {
+    std::exchange(leave_request_queue_, nullptr)();
+  }
+  request_permit_ = std::move(permit);
+  received_since_check_ = 0;
+  last_received_ = call_context_.now();
+  const Duration interval = call_context_.mailbox->memory().limits().short_timeout();
+  call_context_.wheel.set(request_timer_, last_received_ + interval);
+  exchange_.resume_request(request_permit_->bytes());
+}
+
+void ServerCall::release_request_permit() {
+  request_permit_.reset();
+  if (leave_request_queue_) {
+    std::exchange(leave_request_queue_, nullptr)();
+    if (!has_ended_) {
+      exchange_.resume_request(0);
+    }
+  }
+}
+
+// Ends a call whose request has paused for too long, or arrives too slowly while others wait for
+// its memory.
+void ServerCall::check_request(Instant now) {
+  const std::size_t received = std::exchange(received_since_check_, 0);
+  last_received_ = received > 0 ? now : last_received_;
+  const bool is_in_time = request_permit_ && !request_permit_->is_too_slow(received) &&
+                          now < last_received_ + call_context_.options.body_deadline;
+  if (is_in_time || exchange_.is_input_waiting()) {
+    const Duration interval = call_context_.mailbox->memory().limits().short_timeout();
+    call_context_.wheel.set(request_timer_, now + interval);
+    return;
+  }
+  call_context_.options.on_cut_off(peer(), rpc::CutOff::kSlowCall);
+  fail({rpc::Code::kDeadlineExceeded, "the client did not complete its request in time"});
 }
 
 void ServerCall::lost() { end(rpc::Code::kCancelled); }
@@ -125,7 +196,7 @@ void ServerCall::send_message(rpc::Message message) {
   }
   if (message.permit) {
     channel_->begin_sending(message.permit);
-  } else if (call_context_.mailbox->memory().needs_permit(size)) {
+  } else if (call_context_.mailbox->memory().is_large(size)) {
     fail(
         {rpc::Code::kInternal,
          fmt::format("{} has reserved no memory for a response of {} bytes; please report this bug",
@@ -175,8 +246,7 @@ void ServerCall::on_sent() {
 }
 
 void ServerCall::set_stall_timer() {
-  const Duration timeout = call_context_.mailbox->memory().limits().stall_timeout;
-  call_context_.wheel.set(stall_timer_, call_context_.now() + timeout);
+  call_context_.wheel.set(stall_timer_, call_context_.now() + channel_->check_interval());
 }
 
 // The address and the user are those by which FairShares tells clients apart.
@@ -194,8 +264,8 @@ void ServerCall::check_progress() {
     set_stall_timer();
   } else if (progress == rpc::ReplyChannel::Progress::kStalled) {
     fail(rpc::stalled_client());
-    // The error waits behind the unsent messages. A large one must not keep its memory until then.
-    if (channel_->is_sending_large_message()) {
+    // The error waits behind the unsent messages. They must not keep their permits until then.
+    if (channel_->is_sending_with_permit()) {
       exchange_.reset_call();
     }
   }
@@ -227,6 +297,7 @@ void ServerCall::end(rpc::Code code) {
   }
   channel_->end();
   ticket_.reset();
+  release_request_permit();
   deadline_alarm_.cancel();
   request_timer_.cancel();
 }

@@ -66,6 +66,13 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   // Starts or stops the timeout for an incomplete request. The call fails if no data arrives within
   // Options::body_deadline.
   void expect_more(bool expected);
+  // Records that `received` bytes have arrived, and that a message of about `message_bytes` is
+  // still incomplete; 0 means none. A message that exceeds the window of a stream waits for a
+  // permit.
+  void on_body(std::size_t received, std::size_t message_bytes);
+  // Returns the permit of a message that is complete now.
+  void release_request_permit();
+  [[nodiscard]] bool has_request_permit() const { return request_permit_ != nullptr; }
 
   void on_reply(rpc::ReplyPart part) override;
   [[nodiscard]] rpc::ReplyChannel& channel() { return *channel_; }
@@ -83,12 +90,19 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   void set_stall_timer() final;
   [[nodiscard]] std::string client_name() const final;
   void check_progress();
+  void on_request_permit(rpc::Permit permit);
+  void check_request(Instant now);
   void end(rpc::Code code);
 
   rpc::Metadata metadata_;
   Instant began_ = kNever;  // kNever if durations are not measured
   std::shared_ptr<rpc::ReplyChannel> channel_ = std::make_shared<rpc::ReplyChannel>();
   rpc::RequestTicket ticket_;  // of the current message
+  // For a large request: its place in the queue, or its permit, and the progress of its client.
+  rpc::MemoryQueue::Withdraw leave_request_queue_;
+  rpc::Permit request_permit_;
+  std::size_t received_since_check_ = 0;
+  Instant last_received_;
   std::unique_ptr<rpc::Handler> handler_;
   env::CallbackTimer deadline_alarm_;
   env::CallbackTimer request_timer_;

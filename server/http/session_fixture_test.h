@@ -108,9 +108,9 @@ class Postbox final : public rpc::ReplyMailbox {
 // Everything that a session needs, without an actor: options, timers, a clock and the service.
 class World {
  public:
-  explicit World(HttpOptions options = {}, const rpc::ResponseLimits& limits = {})
+  explicit World(HttpOptions options = {}, const rpc::MessageLimits& limits = {})
       : options_(std::move(options)),
-        mailbox_(std::make_shared<Postbox>(std::make_shared<rpc::ResponseMemory>(limits))) {}
+        mailbox_(std::make_shared<Postbox>(std::make_shared<rpc::MessageMemory>(limits))) {}
 
   Seen seen;
 
@@ -126,7 +126,7 @@ class World {
     };
   }
   void deliver() { mailbox_->deliver(); }
-  [[nodiscard]] rpc::ResponseMemory& memory() { return mailbox_->memory(); }
+  [[nodiscard]] rpc::MessageMemory& memory() { return mailbox_->memory(); }
   [[nodiscard]] SessionContext& context() { return context_; }
   [[nodiscard]] const HttpOptions& options() const { return options_; }
   [[nodiscard]] const rpc::Router& router() const { return router_; }
@@ -189,7 +189,7 @@ class World {
   CallContext call_context_{options_, wheel_, [this] { return now_; }, mailbox_};
   HttpRouter router_for_http_{router_, gateway_, call_context_, HttpRouter::Serves::kEverything,
                               false};
-  SessionContext context_{options_, router_for_http_, wheel_, call_context_.now, memory().limits()};
+  SessionContext context_{options_, router_for_http_, wheel_, call_context_.now, memory()};
 };
 
 // The client's side of a connection. give() passes bytes to the session in pieces of at most
@@ -221,6 +221,8 @@ class Client : public SessionOwner {
       std::make_shared<rpc::PendingRequest>(std::make_shared<std::atomic<std::size_t>>(), 1);
   bool is_cut = false;
   bool reads_slowly = false;
+  bool has_memory = true;
+  bool has_waiting_input = false;
   bool is_greeted = false;
   bool is_wanted = true;
 
@@ -231,7 +233,11 @@ class Client : public SessionOwner {
   }
   void has_output() override {}
   void confirm_protocol() override { is_greeted = true; }
-  void on_timeout() override { is_cut = true; }
+  void on_request() override {}
+  void cut_off(rpc::CutOff /*why*/) override { is_cut = true; }
+  [[nodiscard]] bool may_wait() const override { return has_memory; }
+  [[nodiscard]] bool is_input_waiting() const override { return has_waiting_input; }
+  [[nodiscard]] rpc::MemoryOwner memory_owner() const override { return {1, 1}; }
   bool client_is_reading() override { return reads_slowly; }
   void want(bool more) override { is_wanted = more; }
   [[nodiscard]] std::string peer() const override { return "a test"; }

@@ -209,16 +209,38 @@ void LockQueues::on_first_key(WaitNumber number, const QueueEnd& first) {
     return;
   }
   set_first_key(number, observer, first.pair ? std::string{first.pair->key.text()} : std::string{});
-  if (first.pair && !report(observer, *first.pair, first.revision)) {
-    forget(number);
+  if (first.pair) {
+    report(number, *first.pair, first.revision);
+  } else {
+    observer.permit = nullptr;
   }
 }
 
 // Passes a value to the observer, unless the observer has already received it. The same value can
-// come again when the queue is read again, for example after a change of the auth rules.
-bool LockQueues::report(Observer& observer, const kv::KeyValue& first, std::int64_t revision) {
-  return std::exchange(observer.reported_revision, first.mod_revision) == first.mod_revision ||
-         observer.on_value(first, revision);
+// come again when the queue is read again, for example after a change of the auth rules. If memory
+// is short, the observer waits for it, and then reads its queue again.
+void LockQueues::report(WaitNumber number, const kv::KeyValue& first, std::int64_t revision) {
+  constexpr std::size_t kHeaderAndNumbers = 128;
+  Observer& observer = observers_.at(number);
+  rpc::Permit permit = std::move(observer.permit);
+  if (observer.reported_revision == first.mod_revision) {
+    return;
+  }
+  const std::size_t bytes = kHeaderAndNumbers + first.key.size() + first.value.size();
+  if (!observer.reply.try_reserve(bytes, permit)) {
+    set_first_key(number, observer, std::nullopt);
+    observer.reply.reserve(bytes, [this, number](rpc::Permit granted) {
+      if (const auto waiter = observers_.find(number); waiter != observers_.end()) {
+        waiter->second.permit = std::move(granted);
+        read_first_key(number, Freshness::kLocal);
+      }
+    });
+    return;
+  }
+  observer.reported_revision = first.mod_revision;
+  if (!observer.on_value(first, revision, std::move(permit))) {
+    forget(number);
+  }
 }
 
 // ---- Changes of the store
@@ -279,9 +301,7 @@ void LockQueues::on_event(WaitNumber number, const kv::ChangeEvent& event, std::
     loop_.post([this] { values_in_turn_ = 0; });
   }
   set_first_key(number, observer, std::string{event.kv.key.text()});
-  if (!report(observer, event.kv, revision)) {
-    forget(number);
-  }
+  report(number, event.kv, revision);
 }
 
 void LockQueues::forget(WaitNumber number) {

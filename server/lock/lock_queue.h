@@ -33,9 +33,10 @@ class LockQueues {
  public:
   using WaitNumber = std::uint64_t;
   using OnFirst = std::function<void(const rpc::Status& status)>;
-  // Receives a new value of the queue's first key, and the store's revision. Returns false to stop
-  // observing.
-  using OnValue = std::function<bool(const kv::KeyValue& first, std::int64_t revision)>;
+  // Receives a new value of the queue's first key, the store's revision, and the permit for the
+  // response. Returns false to stop observing.
+  using OnValue =
+      std::function<bool(const kv::KeyValue& first, std::int64_t revision, rpc::Permit permit)>;
 
   // Requires: `loop` and `backend` outlive this object.
   LockQueues(env::Executor& loop, Backend& backend);
@@ -75,6 +76,7 @@ class LockQueues {
     // behind.
     std::optional<std::string> first;
     std::int64_t reported_revision = 0;  // the mod revision of the last reported value
+    rpc::Permit permit = nullptr;        // from the end of a wait until the next value
   };
   struct QueueEnd {
     rpc::Status status;
@@ -94,7 +96,7 @@ class LockQueues {
                           std::int64_t before);
   void read_all_first_keys();
   void on_event(WaitNumber number, const kv::ChangeEvent& event, std::int64_t revision);
-  static bool report(Observer& observer, const kv::KeyValue& first, std::int64_t revision);
+  void report(WaitNumber number, const kv::KeyValue& first, std::int64_t revision);
   void retry_reads();
 
   env::Executor& loop_;

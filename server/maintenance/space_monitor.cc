@@ -146,7 +146,7 @@ void SpaceMonitor::update_own_limit(const DiskSpace& disk, std::uint64_t used) {
 
 void SpaceMonitor::observe_index(const StoredSpace& stored) {
   const std::uint64_t index_bytes = stored.index_memory;
-  settings_.responses->set_index_bytes(index_bytes);
+  settings_.messages->set_index_bytes(index_bytes);
   // The warning begins at 80% and ends at 70%, so that it is not repeated every second.
   const bool is_low = index_bytes > settings_.index_share / 10 * (is_memory_low_ ? 7 : 8);
   if (std::exchange(is_memory_low_, is_low) != is_low) {

@@ -21,7 +21,7 @@
 
 #include "env/executor.h"
 #include "server/cluster/backend.h"
-#include "server/grpc/response_memory.h"
+#include "server/grpc/message_memory.h"
 #include "server/maintenance/compaction.h"
 #include "server/maintenance/space_rules.h"
 
@@ -44,7 +44,7 @@ class SpaceMonitor {
     // Called when the index nears its share, and when it has shrunk again.
     std::function<void(bool is_low, std::uint64_t index_bytes)> on_low_memory = nullptr;
     // Learns the size of the index, which limits the largest response.
-    std::shared_ptr<rpc::ResponseMemory> responses = std::make_shared<rpc::ResponseMemory>();
+    std::shared_ptr<rpc::MessageMemory> messages = std::make_shared<rpc::MessageMemory>();
   };
 
   // Requires: `loop`, `backend` and `defragmenter` outlive this object.

@@ -123,9 +123,21 @@ void EventLog::slow_operation(const SlowOperation& slow) {
 
 void EventLog::slow_client(const std::string& client, std::size_t bytes, std::size_t waiting) {
   if (slow_clients_.admits(env_.now())) {
-    log_.warn("large responses wait for a slow client",
+    log_.warn("responses wait for a slow client",
               {{"client", client}, {"response-bytes", bytes}, {"waiting-responses", waiting}});
   }
+}
+
+void EventLog::cut_off(const std::string& client, rpc::CutOff why) {
+  const auto index = static_cast<std::size_t>(why);
+  if (!cut_offs_.at(index).admits(env_.now())) {
+    return;
+  }
+  const rpc::CutOffText& text = rpc::kCutOffs.at(index);
+  log_.write(why == rpc::CutOff::kIdle ? Severity::kDebug : Severity::kWarn,
+             "closed a connection or a call of a client",
+             std::vector<LogField>{
+                 {"remote-addr", client}, {"reason", text.name}, {"error", text.explanation}});
 }
 
 void EventLog::anonymous_call_refused() {

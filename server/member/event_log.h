@@ -47,6 +47,7 @@ class EventLog {
   void leader_change(NodeId leader, Term term);
   void slow_operation(const SlowOperation& slow);
   void slow_client(const std::string& client, std::size_t bytes, std::size_t waiting);
+  void cut_off(const std::string& client, rpc::CutOff why);
   void anonymous_call_refused();
   void rejected_connection(const std::string& peer, const std::string& reason);
   void plain_text_connection(const std::string& peer);
@@ -58,6 +59,7 @@ class EventLog {
   Logger& log_;
   LogLimit slow_operations_;
   LogLimit slow_clients_;
+  std::array<LogLimit, rpc::kCutOffs.size()> cut_offs_;
   LogLimit connections_;
   std::atomic<bool> has_logged_anonymous_call_{false};
 };

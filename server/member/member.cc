@@ -301,6 +301,7 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
   services_ = std::make_unique<Services>(env_, loop_, *backend_, settings, parts);
   services_->add_to(router_);
   events_.observe_calls(router_);
+  router_.observe_cut_offs(std::bind_front(&EventLog::cut_off, &events_));
   if (trace) {
     trace_calls(router_, env_, config_.self, trace);
   }

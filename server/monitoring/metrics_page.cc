@@ -113,6 +113,15 @@ void add_log_metrics(PrometheusWriter& text, const DroppedLines& dropped) {
                "Audit records that a blocked or failing output has lost.", dropped.audit_records);
 }
 
+void add_cut_offs(PrometheusWriter& text, const rpc::Router& router) {
+  text.begin("quorate_clients_cut_off_total", MetricKind::kCounter,
+             "Connections and slow calls that the member has closed, by reason.");
+  for (std::size_t i = 0; i < rpc::kCutOffs.size(); ++i) {
+    text.add(static_cast<double>(router.cut_offs(static_cast<rpc::CutOff>(i))),
+             label("reason", rpc::kCutOffs.at(i).name));
+  }
+}
+
 void add_resources(PrometheusWriter& text, const ServerStats::Resources& resources) {
   text.begin("quorate_disk_free_bytes", MetricKind::kGauge,
              "Free space on the disk of the store or of the log.");
@@ -480,8 +489,11 @@ std::string write_page(const Sources& from, const Status& raft_status,
   text.untyped("etcd_server_snapshot_apply_in_progress_total",
                "Always 0, because this page waits while a snapshot is being applied.", 0);
   text.gauge("etcd_disk_defrag_inflight", "Running defragmentations.", from.defragmenter.running());
-  text.gauge("quorate_responses_waiting", "Large responses that wait for memory.",
-             from.router.response_memory()->waiting());
+  text.gauge("quorate_responses_waiting", "Responses that wait for memory.",
+             from.router.message_memory()->waiting_responses());
+  text.gauge("quorate_requests_waiting", "Large requests that wait for memory.",
+             from.router.message_memory()->requests().waiting());
+  add_cut_offs(text, from.router);
   add_promotions(text, from.router);
   add_calls(text, from.router, from.calls.versions());
   add_request_times(text, from.times);

@@ -45,7 +45,9 @@ void propose_write(ServiceContext& context, LongReads& long_reads,
                } else if (is_long(outcome, reply)) {
                  long_reads.add({std::move(outcome), reply});
                } else {
-                 send_outcome(context, reply, outcome);
+                 // The response is in memory already, so waiting would save none. Without a
+                 // permit, it counts towards the memory of its connection.
+                 send_outcome(context, reply, outcome, nullptr);
                }
              });
 }

@@ -448,9 +448,9 @@ class LargeResponses : public KvServiceTest {
   SteppedEnv env;
   LongReads worker{env, context};
   rpc::Router limited;
-  const std::shared_ptr<rpc::ResponseMemory> memory =
-      std::make_shared<rpc::ResponseMemory>(rpc::ResponseLimits{
-          .small_bytes = 400'000, .large_memory = 1'000'000, .memory_with_index = 2'000'000});
+  const std::shared_ptr<rpc::MessageMemory> memory =
+      std::make_shared<rpc::MessageMemory>(rpc::MessageLimits{
+          .ordinary_bytes = 400'000, .large_memory = 1'000'000, .memory_with_index = 2'000'000});
 };
 
 TEST_F(LargeResponses, WaitUntilEarlierOnesAreSent) {
@@ -476,7 +476,7 @@ TEST_F(LargeResponses, OfABurstAllWait) {
   for (int i = 0; i < 100; ++i) {
     calls.push_back(read("large", /*writes=*/i % 10 == 0));
   }
-  EXPECT_EQ(memory->waiting(), 99U);
+  EXPECT_EQ(memory->waiting_responses(), 99U);
   for (auto& call : calls) {
     ASSERT_TRUE(end_of(call).ok());
     call.reset();

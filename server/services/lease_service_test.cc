@@ -220,8 +220,8 @@ using LeaseListTest = ServiceTest;
 TEST_F(LeaseListTest, LargeListsWaitForTheirPermitsWhileTheApplierContinues) {
   RenewalCache cache;
   add_lease_service(router, context, cache);
-  const auto memory = std::make_shared<rpc::ResponseMemory>(
-      rpc::ResponseLimits{.small_bytes = 100, .large_memory = 200});
+  const auto memory = std::make_shared<rpc::MessageMemory>(
+      rpc::MessageLimits{.ordinary_bytes = 100, .large_memory = 200});
   for (std::int64_t id = 1; id <= 20; ++id) {
     propose(kv::LeaseGrantRequest{id, 60});
   }

@@ -195,24 +195,16 @@ class Observe final : public rpc::StreamHandler<election::LeaderRequest, electio
       return;
     }
     begin_long_wait(reply, request.name());
-    number_ = queues_.observe(
-        queue_prefix(request.name()), std::move(identity), reply,
-        [&context = context_, &shared = shared_, reply](const kv::KeyValue& first,
-                                                        std::int64_t revision) {
-          if (reply.over()) {
-            return false;
-          }
-          Bytes message = shared.encode(context, first, revision);
-          rpc::Permit permit;
-          if (!reply.try_reserve(message.size(), permit)) {  // later values would pile up behind it
-            reply.finish({rpc::Code::kResourceExhausted,
-                          "the member has no memory for the large value of the leader; observe the "
-                          "election again, or use smaller values"});
-            return false;
-          }
-          reply.send(std::move(message), std::move(permit));
-          return true;
-        });
+    number_ =
+        queues_.observe(queue_prefix(request.name()), std::move(identity), reply,
+                        [&context = context_, &shared = shared_, reply](
+                            const kv::KeyValue& first, std::int64_t revision, rpc::Permit permit) {
+                          if (reply.over()) {
+                            return false;
+                          }
+                          reply.send(shared.encode(context, first, revision), std::move(permit));
+                          return true;
+                        });
   }
 
  private:

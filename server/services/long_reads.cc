@@ -49,7 +49,8 @@ void LongReads::add(LongRead read) {
     return;
   }
   short_readers_.run([this, read = std::move(read)]() mutable {
-    if (read.reply.over() || !read.reply.has_room()) {
+    if (read.reply.over() || !read.reply.has_room() ||
+        !read.reply.try_reserve(max_encoded_size(read.outcome.response), read.permit)) {
       mailbox_.put(std::move(read), *actor_);
     } else if (find_keys(read)) {
       answer(read);
@@ -69,7 +70,7 @@ bool LongReads::is_short(const LongRead& read) const {
   }
   const kv::ReadBudget& budget = context_.settings.store.read_budget;
   const std::size_t bytes = max_encoded_size(outcome.response);
-  return pairs > 0 && !read.reply.memory().needs_permit(bytes) &&
+  return pairs > 0 && !read.reply.memory().is_large(bytes) &&
          (pairs == 1 || (pairs <= budget.values && bytes <= budget.bytes));
 }
 

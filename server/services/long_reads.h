@@ -1,7 +1,7 @@
 // LongReads: an actor that finishes the responses that are too large for the applier.
 //
 // The index shows the size of a response before any value is read. A large response then waits for
-// its permit (server/grpc/response_memory.h). Small ones, such as counts and pages, do not.
+// its permit (server/grpc/message_memory.h). Small ones, such as counts and pages, do not.
 //
 // An unfinished response pins the index, so that no compaction frees memory. Therefore a read that
 // must wait is dropped, and executed again later. A write cannot be repeated, so its response

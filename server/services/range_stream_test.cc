@@ -60,6 +60,8 @@ class RangeStreamTest : public ServiceTest {
       EXPECT_FALSE(merged.has_header() || merged.more() || merged.count() != 0);
       pb::RangeStreamResponse part;
       EXPECT_TRUE(rpc::decode(bytes.text(), part));
+      EXPECT_TRUE(merged.kvs().empty() || !part.range_response().kvs().empty())
+          << "the header must come with the last pair";
       merged.MergeFrom(part.range_response());
     }
     return merged.SerializeAsString();
@@ -76,10 +78,10 @@ TEST_F(RangeStreamTest, ThePartsTogetherEqualTheResponseOfRange) {
   put_keys(3, kPart);
   const pb::RangeRequest all = request;
   for (const char* fields :
-       {"", "limit: -1", "limit: 1", "limit: 1500", "limit: 2500", "limit: 9999", "keys_only: true",
-        "keys_only: true limit: 1000", "keys_only: true revision: 2001", "count_only: true",
-        "revision: 1200", "revision: -1", "sort_order: ASCEND", "key: 'k1' range_end: ''",
-        "key: 'kz'"}) {
+       {"", "limit: -1", "limit: 1", "limit: 1000", "limit: 1024", "limit: 2048", "limit: 1500",
+        "limit: 2500", "limit: 9999", "keys_only: true", "keys_only: true limit: 1000",
+        "keys_only: true revision: 2001", "count_only: true", "revision: 1200", "revision: -1",
+        "sort_order: ASCEND", "key: 'k1' range_end: ''", "key: 'kz'"}) {
     request = all;
     ASSERT_TRUE(google::protobuf::TextFormat::MergeFromString(fields, &request));
     TestCall stream{""};
@@ -114,9 +116,9 @@ TEST_F(RangeStreamTest, TheStreamWaitsForASlowClient) {
 
 TEST_F(RangeStreamTest, APartWithAHugeValueWaitsForItsPermit) {
   put_keys(2, kPart);
-  const auto memory = std::make_shared<rpc::ResponseMemory>(
-      rpc::ResponseLimits{.small_bytes = 1000, .large_memory = kPart});
-  rpc::Permit other = memory->try_acquire(0, kPart);
+  const auto memory = std::make_shared<rpc::MessageMemory>(
+      rpc::MessageLimits{.ordinary_bytes = 1000, .large_memory = kPart});
+  rpc::Permit other = memory->responses(kPart).try_acquire({}, kPart);
   TestCall stream{"", memory};
   const auto handler = begin(stream);
   EXPECT_EQ(stream.sent().size(), 0U);

@@ -78,9 +78,12 @@ class ReadCall : public std::enable_shared_from_this<ReadCall<Request>> {
       long_reads_.add({std::move(*outcome), reply_, repeat,
                        [self = this->shared_from_this()] { self->report_duration(); },
                        std::move(permit)});
-    } else {
+    } else if (const std::size_t bytes = max_size_without_unread(outcome->response);
+               reply_.try_reserve(bytes, permit)) {
       report_duration();
-      send_outcome(context_, reply_, *outcome);
+      send_outcome(context_, reply_, *outcome, std::move(permit));
+    } else {
+      reply_.reserve(bytes, repeat);
     }
   }
 
@@ -125,16 +128,16 @@ void start_read(ServiceContext& context, LongReads& long_reads, const pb::TxnReq
 }
 
 bool is_long(const kv::StoreOutcome& outcome, const rpc::Reply& reply) {
-  return outcome.view || reply.memory().needs_permit(max_size_without_unread(outcome.response));
+  return outcome.view || reply.memory().is_large(max_size_without_unread(outcome.response));
 }
 
-void send_outcome(ServiceContext& context, const rpc::Reply& reply,
-                  const kv::StoreOutcome& outcome) {
+void send_outcome(ServiceContext& context, const rpc::Reply& reply, const kv::StoreOutcome& outcome,
+                  rpc::Permit permit) {
   QUORATE_ASSERT(outcome.ok() && outcome.view == nullptr);
   const auto send = [&](auto message, const auto& response) {
     context.fill(*message.mutable_header(), outcome.revision);
     fill(message, response);
-    reply.send(rpc::encode(message));
+    reply.send(rpc::encode(message), std::move(permit));
     reply.finish({});
   };
   if (std::holds_alternative<kv::RangeResponse>(outcome.response)) {
@@ -143,7 +146,7 @@ void send_outcome(ServiceContext& context, const rpc::Reply& reply,
     BytesBuilder buffer{max_encoded_size(outcome.response)};
     const auto encoded = encode_read(header, outcome, SIZE_MAX, buffer);
     QUORATE_ASSERT(encoded.has_value());
-    reply.send(buffer.finish());
+    reply.send(buffer.finish(), std::move(permit));
     reply.finish({});
   } else if (const auto* put = std::get_if<kv::PutResponse>(&outcome.response)) {
     send(pb::PutResponse{}, *put);

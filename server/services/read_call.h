@@ -17,10 +17,10 @@ void start_read(ServiceContext& context, LongReads& long_reads, const pb::RangeR
 void start_read(ServiceContext& context, LongReads& long_reads, const pb::TxnRequest& message,
                 std::shared_ptr<const ClientIdentity> identity, rpc::Reply reply);
 
-// Returns whether LongReads must send the response, because it is incomplete or needs a permit.
+// Returns whether LongReads must send the response, because it is incomplete or large.
 bool is_long(const kv::StoreOutcome& outcome, const rpc::Reply& reply);
 // Sends the response to a request on keys. Requires: the outcome is successful, and not long.
-void send_outcome(ServiceContext& context, const rpc::Reply& reply,
-                  const kv::StoreOutcome& outcome);
+void send_outcome(ServiceContext& context, const rpc::Reply& reply, const kv::StoreOutcome& outcome,
+                  rpc::Permit permit);
 
 }  // namespace quorate::server

@@ -35,8 +35,8 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
                .peers_use_tls = parts.peers_use_tls,
                .on_anonymous_refusal = parts.on_anonymous_refusal,
                .dropped_log_lines = parts.dropped_log_lines},
-      response_memory_(
-          std::make_shared<rpc::ResponseMemory>(settings.responses, parts.on_slow_client)),
+      message_memory_(
+          std::make_shared<rpc::MessageMemory>(settings.messages, parts.on_slow_client)),
       lessor_(loop, backend, settings.leases),
       queues_(loop, backend),
       histories_(env),
@@ -48,7 +48,7 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
       defragmenter_(env, backend, settings.cleanup),
       space_(loop, backend, defragmenter_,
              {settings.quota_bytes, parts.on_low_space, settings.index_share, parts.on_low_memory,
-              response_memory_}),
+              message_memory_}),
       guard_(loop, backend, parts.guard),
       compaction_cleaner_(loop, backend, settings.cleanup),
       snapshots_(env, context_),
@@ -68,7 +68,7 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
 
 void Services::add_to(rpc::Router& router) {
   QUORATE_ASSERT(router.methods().empty());
-  router.set_response_memory(response_memory_);
+  router.set_message_memory(message_memory_);
   add_kv_service(router, context_, long_reads_);
   add_range_stream(router, context_, worker_);
   add_maintenance_service(router, context_, hashes_, defragmenter_, catch_up_);
@@ -113,7 +113,7 @@ env::StreamLayer Services::add_peer_pages(env::StreamLayer layer) {
 void Services::opened(kv::Store& store) {
   store_ = &store;
   on_store_change_(store);
-  response_memory_->set_index_bytes(store.index_memory());
+  message_memory_->set_index_bytes(store.index_memory());
   hub_.begin(store);
   renewals_.begin(store);
   loop_.post([this, leases = Lessor::all_of(store.leases()), enabled = store.auth().enabled(),

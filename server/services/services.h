@@ -91,7 +91,7 @@ class Services final : public kv::ApplyListener {
     std::function<void()> on_anonymous_refusal;
     std::function<void(bool is_low, const DiskSpace&)> on_low_space;
     std::function<void(bool is_low, std::uint64_t index_bytes)> on_low_memory;
-    rpc::ResponseMemory::OnSlowClient on_slow_client;
+    rpc::MessageMemory::OnSlowClient on_slow_client;
     std::function<DroppedLines()> dropped_log_lines;
     // Called by the applier when it has opened the store, and after each batch.
     std::function<void(const kv::Store&)> on_store_change;
@@ -135,7 +135,7 @@ class Services final : public kv::ApplyListener {
   Tokens tokens_;
   AuditLog audit_log_;
   ServiceContext context_;
-  const std::shared_ptr<rpc::ResponseMemory> response_memory_;
+  const std::shared_ptr<rpc::MessageMemory> message_memory_;
   Lessor lessor_;
   RenewalCache renewals_;
   LockQueues queues_;

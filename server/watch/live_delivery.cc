@@ -107,7 +107,8 @@ void LiveDelivery::pause_watches_of(const EventBatch& batch) {
 }
 
 // Sends the events of a batch to the live watches. Most watches of a key receive the same response.
-// Encoding it for each watch would take most of the time, so it is encoded only once.
+// Encoding it for each watch would take most of the time, so it is encoded only once, and
+// the watches share one permit for it.
 void LiveDelivery::deliver(const EventBatch& batch) {
   const auto wanted = wanted_of(batch);
   if (!wanted) {
@@ -118,6 +119,7 @@ void LiveDelivery::deliver(const EventBatch& batch) {
   const Watch* before = nullptr;
   const Events* had = nullptr;
   std::vector<Bytes> answers;
+  rpc::Permit shared_permit;
   for (const auto& [key, events] : *wanted) {
     Watch& watch = watches_.at(key);
     const bool lacks_previous = watch.spec.prev_kv && !batch.with_previous;
@@ -132,13 +134,16 @@ void LiveDelivery::deliver(const EventBatch& batch) {
         continue;
       }
       answers = encode_events(streams_.format_of(watch), limits_, events);
+      shared_permit = nullptr;
       for (const Bytes& answer : answers) {
         encoded_bytes += answer.size();
       }
     }
     before = &watch;
     had = &events;
-    if (!streams_.send_events(watch, answers, events.size())) {
+    rpc::Permit own_permit;
+    const bool copies = streams_.reply_of(watch.spec.stream).copies_messages();
+    if (!streams_.send_events(watch, answers, events.size(), copies ? own_permit : shared_permit)) {
       watches_.fall_behind(watch, batch.before, ResumeFrom::kHistory);
     }
   }
@@ -167,7 +172,7 @@ bool LiveDelivery::try_join(Watch& watch) {
       }
     }
     const auto messages = encode_events(streams_.format_of(watch), limits_, events);
-    if (!streams_.send_events(watch, messages, events.size())) {
+    if (rpc::Permit permit; !streams_.send_events(watch, messages, events.size(), permit)) {
       return false;
     }
   }

@@ -11,8 +11,9 @@ namespace {
 
 // The size of a large chunk is unknown until it is read, so its watch asks for the largest permit.
 std::size_t bytes_to_reserve(const rpc::Reply& reply) {
-  const rpc::ResponseLimits& limits = reply.memory().limits();
-  return std::min(reply.max_message_bytes(), std::max(limits.large_memory, limits.small_bytes + 1));
+  const rpc::MessageLimits& limits = reply.memory().limits();
+  return std::min(reply.max_message_bytes(),
+                  std::max(limits.large_memory, limits.ordinary_bytes + 1));
 }
 
 }  // namespace
@@ -34,7 +35,7 @@ void WatchCatchUp::advance(Watch& watch) {
     wait_for_room(watch);
     return;
   }
-  if (watch.has_large_chunk && !reply.try_reserve(bytes_to_reserve(reply), watch.permit)) {
+  if (!reply.try_reserve(watch.reservation.bytes, watch.reservation.permit)) {
     wait_for_permit(watch);
     return;
   }
@@ -69,8 +70,8 @@ void WatchCatchUp::wait_for_permit(Watch& watch) {
   }
   const auto resume = [this, stream, key = watch.key](const rpc::Permit& permit) {
     Watch* const waiter = watches_.find(key);
-    if (waiter != nullptr && waiter->is<Watch::Blocked>() && waiter->has_large_chunk) {
-      waiter->permit = permit;
+    if (waiter != nullptr && waiter->is<Watch::Blocked>() && waiter->reservation.bytes > 0) {
+      waiter->reservation.permit = permit;
     }
     if (streams_.contains(stream)) {
       streams_.waits_of(stream).for_permit = false;
@@ -78,7 +79,7 @@ void WatchCatchUp::wait_for_permit(Watch& watch) {
     }
   };
   const rpc::Reply& reply = streams_.reply_of(stream);
-  reply.reserve(bytes_to_reserve(reply), [this, resume](const rpc::Permit& permit) {
+  reply.reserve(watch.reservation.bytes, [this, resume](const rpc::Permit& permit) {
     post_([resume, permit] { resume(permit); });
   });
 }
@@ -101,7 +102,7 @@ WatchCatchUp::Round WatchCatchUp::begin_round() {
       round.needs_turn = true;
     } else {
       round.reads.push_back(next_read_of(*watch));
-      round_permits_.push_back(watch->permit);
+      round_permits_.push_back(watch->reservation.permit);
       key_bytes += watch->spec.key_bytes();
     }
   }
@@ -111,7 +112,9 @@ WatchCatchUp::Round WatchCatchUp::begin_round() {
 
 HistoryRead WatchCatchUp::next_read_of(const Watch& watch) const {
   const rpc::Reply& reply = streams_.reply_of(watch.spec.stream);
-  const std::size_t max_bytes = watch.permit ? SIZE_MAX : reply.memory().limits().small_bytes;
+  const std::size_t max_bytes = watch.reservation.is_unlimited && watch.reservation.permit
+                                    ? SIZE_MAX
+                                    : reply.memory().limits().ordinary_bytes;
   return {streams_.format_of(watch),
           watch.as<Watch::ReadingChunk>().view,
           {.key = watch.spec.key,
@@ -152,10 +155,11 @@ void WatchCatchUp::send_chunk(Watch& watch, const Result<EncodedChunk>& chunk) {
     on_too_large(watch, chunk->largest_response);
     return;
   }
-  const rpc::Permit permit = std::exchange(watch.permit, nullptr);
-  watch.has_large_chunk = false;
-  if (permit) {
-    permit->resize(chunk->bytes());
+  rpc::Permit permit = std::exchange(watch.reservation, {}).permit;
+  if (!streams_.reply_of(watch.spec.stream).try_reserve(chunk->bytes(), permit)) {
+    watch.reservation = {chunk->bytes()};
+    watches_.end_chunk(watch, watch.next(), /*is_last=*/false);
+    return;
   }
   const bool is_sent = streams_.send_events(watch, chunk->messages, chunk->events, permit);
   QUORATE_ASSERT(is_sent);
@@ -169,7 +173,8 @@ void WatchCatchUp::on_too_large(Watch& watch, std::size_t bytes) {
         "the events of one revision exceed --max-response-bytes or "
         "--max-json-response-bytes; watch fewer keys, omit prev_kv, or raise --memory-budget");
   } else {
-    watch.has_large_chunk = true;
+    watch.reservation = {bytes_to_reserve(streams_.reply_of(watch.spec.stream)),
+                         /*is_unlimited=*/true};
     watches_.end_chunk(watch, watch.next(), /*is_last=*/false);
   }
 }
@@ -178,7 +183,7 @@ void WatchCatchUp::check_invariants() const {
   for (const auto& [key, watch] : watches_) {
     const WatchStreams::Waits& waits = streams_.waits_of(watch.spec.stream);
     QUORATE_ASSERT(!watch.is<Watch::Blocked>() || waits.for_room || waits.for_permit);
-    QUORATE_ASSERT(watch.has_large_chunk || !watch.permit);
+    QUORATE_ASSERT(watch.reservation.bytes > 0 || !watch.reservation.permit);
   }
 }
 

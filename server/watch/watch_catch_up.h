@@ -6,8 +6,9 @@
 // sent, however many watches are behind.
 //
 // A chunk contains at least one whole revision, which can be huge after a deletion. The worker
-// stops reading such a chunk when it exceeds the size of a small response. The watch then waits for
-// a permit (server/grpc/response_memory.h), and reads the chunk again. Small chunks never wait.
+// stops reading such a chunk when it exceeds the size of an ordinary response. The watch then waits
+// for a permit (server/grpc/message_memory.h), and reads the chunk again. It does the same if a
+// smaller chunk gets no permit at once.
 #pragma once
 
 #include <functional>

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <deque>
+
 #include <numeric>
 #include <string>
 #include <vector>
@@ -288,8 +290,7 @@ TEST_F(WatchWakesTest, ABatchWithTooManyEventsPausesOnlyTheWatchesOfItsKeys) {
 TEST_F(WatchWakesTest, ManyWatchesThatCatchUpSendOnlyWhatTheirClientReads) {
   context.settings.watches.round_bytes = 25'000;
   propose(kv::PutRequest{"a", std::string(10'000, 'v')});
-  TestCall call{"",
-                std::make_shared<rpc::ResponseMemory>(rpc::ResponseLimits{.call_bytes = 25'000})};
+  TestCall call{"", std::make_shared<rpc::MessageMemory>(rpc::MessageLimits{.call_bytes = 25'000})};
   call.read_slowly();
   const auto stream = hub.open(call.reply());
   pb::WatchRequest request;
@@ -308,16 +309,42 @@ TEST_F(WatchWakesTest, ManyWatchesThatCatchUpSendOnlyWhatTheirClientReads) {
 }
 
 // Has room for the permit of one large revision.
-std::shared_ptr<rpc::ResponseMemory> scarce_memory() {
-  return std::make_shared<rpc::ResponseMemory>(
-      rpc::ResponseLimits{.small_bytes = 2000, .large_memory = 8000, .call_bytes = 1000});
+std::shared_ptr<rpc::MessageMemory> scarce_memory() {
+  return std::make_shared<rpc::MessageMemory>(
+      rpc::MessageLimits{.ordinary_bytes = 2000, .large_memory = 8000, .call_bytes = 1000});
+}
+
+TEST_F(WatchWakesTest, WatchersShareThePermitOfAnEventAndWaitIfThereIsNone) {
+  const auto memory = std::make_shared<rpc::MessageMemory>(
+      rpc::MessageLimits{.small_bytes = 1000, .ordinary_memory = 8000});
+  std::deque<TestCall> clients;
+  for (int i = 0; i < 5; ++i) {
+    watch(clients.emplace_back("", memory), "a");
+    clients.back().read_slowly();
+  }
+  const auto events_after_some_turns = [&] {
+    for (int i = 0; i < 9; ++i) {
+      env.run_helpers();
+      env.turn();
+    }
+    return hub.sizes().events;
+  };
+  propose(kv::PutRequest{"a", std::string(5000, 'v')});
+  EXPECT_EQ(events_after_some_turns(), 5U);
+  propose(kv::PutRequest{"a", std::string(5000, 'w')});
+  EXPECT_EQ(events_after_some_turns(), 5U);
+  EXPECT_EQ(memory->waiting_responses(), 5U);
+  for (std::uint64_t events = 6; events <= 10; ++events) {
+    std::ranges::for_each(clients, &TestCall::read_all);
+    EXPECT_GE(events_after_some_turns(), events);
+  }
 }
 
 // Deletes ten values of 1,000 bytes under a watch with `prev_kv`.
 class LargeRevisionTest : public WatchWakesTest {
  protected:
   explicit LargeRevisionTest(
-      std::shared_ptr<rpc::ResponseMemory> shared = std::make_shared<rpc::ResponseMemory>())
+      std::shared_ptr<rpc::MessageMemory> shared = std::make_shared<rpc::MessageMemory>())
       : memory(std::move(shared)) {}
 
   void delete_under_watch() {
@@ -340,7 +367,7 @@ class LargeRevisionTest : public WatchWakesTest {
     env.turn();
   }
 
-  const std::shared_ptr<rpc::ResponseMemory> memory;
+  const std::shared_ptr<rpc::MessageMemory> memory;
   TestCall client{"", memory};
   WatchStreamId client_stream = 0;
 };
@@ -381,7 +408,7 @@ TEST_F(SteppedReaderTest, AChunkKeepsItsMemoryWhileItIsReadEvenIfItsClientHasLef
     for (int i = 0; i < 9; ++i) {
       hub_env.turn();
     }
-    return memory->try_acquire(0, 8000) != nullptr;
+    return memory->responses(8000).try_acquire({}, 8000) != nullptr;
   };
   pb::WatchRequest request;
   request.mutable_create_request()->set_key("a");
@@ -451,7 +478,7 @@ TEST_F(FullMemoryTest, AWaitingWatchWhoseClientBecomesSlowKeepsNoMemory) {
   waiter.crowd();
   client.read_all();
   run_hub();
-  EXPECT_TRUE(memory->try_acquire(0, 8000));
+  EXPECT_TRUE(memory->responses(8000).try_acquire({}, 8000));
   waiter.leave_room();
   run_hub();
   EXPECT_EQ(last_of(waiter).events_size(), 10);

@@ -106,8 +106,7 @@ void WatchSet::join(Watch& watch) {
 
 void WatchSet::make_live(Watch& watch) {
   watch.state_ = Watch::Live{};
-  watch.has_large_chunk = false;
-  watch.permit.reset();
+  watch.reservation = {};
   if (!std::exchange(watch.is_in_table_, true)) {
     table_.add(watch.spec.range(), watch.key);
   }
@@ -131,7 +130,7 @@ void WatchSet::all_fall_behind(std::int64_t complete_revision, ResumeFrom from) 
 void WatchSet::block(Watch& watch) {
   const auto* behind = std::get_if<Watch::Behind>(&watch.state_);
   QUORATE_ASSERT(behind != nullptr || watch.is<Watch::BetweenChunks>());
-  watch.permit.reset();
+  watch.reservation.permit.reset();
   watch.state_ = Watch::Blocked{behind != nullptr ? behind->from : ResumeFrom::kHistory};
   remove_from_table(watch);
   blocked_.emplace(watch.spec.stream, watch.key);

@@ -28,7 +28,7 @@
 #include <variant>
 
 #include "quorate/time.h"
-#include "server/grpc/response_memory.h"
+#include "server/grpc/message_memory.h"
 #include "server/store/watch_history.h"
 #include "server/watch/watch_table.h"
 
@@ -106,9 +106,14 @@ class Watch {
   const WatchKey key;
   const WatchSpec spec;
   Instant last_sent;  // used only by WatchStreams
-  // If the next chunk of history is large, WatchCatchUp reserves memory before it reads the chunk.
-  bool has_large_chunk = false;
-  rpc::Permit permit;
+  // If the next chunk of history has not fitted, WatchCatchUp reserves memory before it reads the
+  // chunk again.
+  struct Reservation {
+    std::size_t bytes = 0;
+    bool is_unlimited = false;  // the chunk is large, and its size is unknown
+    rpc::Permit permit = nullptr;
+  };
+  Reservation reservation;
 
  private:
   friend class WatchSet;

@@ -257,14 +257,17 @@ WatchFormat WatchStreams::format_of(const Watch& watch) const {
 }
 
 bool WatchStreams::send_events(Watch& watch, const std::vector<Bytes>& messages, std::size_t events,
-                               const rpc::Permit& permit) {
+                               rpc::Permit& permit) {
   QUORATE_ASSERT(!watch.is<Watch::Creating>());
   if (events == 0) {
     return true;
   }
   const rpc::Reply& reply = reply_of(watch.spec.stream);
-  const auto is_large = [&](const Bytes& each) { return reply.memory().needs_permit(each.size()); };
-  if (!permit && std::ranges::any_of(messages, is_large)) {
+  std::size_t bytes = 0;
+  for (const Bytes& message : messages) {
+    bytes += message.size();
+  }
+  if (!permit && (reply.memory().is_large(bytes) || !reply.try_reserve(bytes, permit))) {
     return false;
   }
   for (const Bytes& message : messages) {

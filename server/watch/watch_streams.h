@@ -76,10 +76,11 @@ class WatchStreams {
   // ---- Responses
 
   [[nodiscard]] WatchFormat format_of(const Watch& watch) const;
-  // Sends messages that contain this number of events. Sends nothing and returns false if one of
-  // them is large, and `permit` is null. Requires: the caller has checked is_slow().
+  // Sends messages that contain this number of events. If `permit` is null and they need one,
+  // sets it. Sends nothing and returns false if they are large, or would have to wait. Requires:
+  // the caller has checked is_slow().
   [[nodiscard]] bool send_events(Watch& watch, const std::vector<Bytes>& messages,
-                                 std::size_t events, const rpc::Permit& permit = nullptr);
+                                 std::size_t events, rpc::Permit& permit);
   [[nodiscard]] std::uint64_t events_sent() const { return events_sent_; }
   // Cancels and removes a watch, but not before the client was notified of its creation.
   void cancel(Watch& watch, const std::string& reason);

@@ -1,12 +1,13 @@
 """Attacks the leader of a cluster with TLS, while a well-behaved client writes and reads.
 
 Checks for each attack that all requests of the well-behaved client succeed, that the leader stays the leader, and that
-its memory stays bounded.
+it stays within its memory budget.
 
 `./dev bench abuse` shows the median latencies of the well-behaved client, divided by those without an attack.
 """
 
 import contextlib
+import datetime
 import http.client
 import itertools
 import json
@@ -22,13 +23,17 @@ import threading
 import time
 
 import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.serialization import Encoding
 
 from harness import TIMEOUT, background, encoded, output_of, until
+from harness.certificates import client_context
 from harness.http2 import (CONTINUATION, DATA, END_HEADERS, END_STREAM, HEADERS, PING, PREFACE, PRIORITY, RST_STREAM, SETTINGS,
                            frame, grpc_head, head, streams)
 
 MEMORY_BUDGET = 128 << 20  # a quarter of it is for the connections
-MOST_GROWTH = 300 << 20  # how much the leader's peak memory may grow during all attacks together
 
 
 # ---- Attacks with HTTP/2. Each function yields the bytes that one connection sends after its preface.
@@ -71,11 +76,7 @@ def oversized_headers():
 
 
 def slow_writers():
-    """Each request sends 64 KB of a message of 1 MB.
-
-    This fits into a stream's initial flow-control window. If a request exceeded the window, the server could reset its
-    stream and free its memory, and would then have no reason to close a connection.
-    """
+    """Each request sends 64 KB of a message of 1 MB, which fit into a stream's initial flow-control window."""
     for stream in streams():
         yield frame(HEADERS, END_HEADERS, stream, grpc_head("KV/Put")) + frame(DATA, 0, stream, b"\0\0\x10\0\0")
         yield from itertools.repeat(frame(DATA, 0, stream, bytes(16000)), 4)
@@ -86,6 +87,35 @@ def slow_readers():
     yield frame(SETTINGS, 0, 0, struct.pack(">HI", 4, 0))
     for stream in streams():
         yield frame(HEADERS, END_HEADERS | END_STREAM, stream, head("GET", "/metrics"))
+
+
+# One header of 4 KB, and 15 references to it.
+LARGE_HEADERS = b"\x40\1a\x7f\xa1\x1e" + b"x" * 4000 + b"\xbe" * 15
+
+
+# ---- Attacks on the TLS handshake
+
+def client_hello():
+    """Returns the first message of TLS 1.2, in which a client sends its certificates unencrypted."""
+    context, hello = client_context(), ssl.MemoryBIO()
+    context.maximum_version = ssl.TLSVersion.TLSv1_2
+    with contextlib.suppress(ssl.SSLWantReadError):
+        context.wrap_bio(ssl.MemoryBIO(), hello).do_handshake()
+    return hello.read()
+
+
+def padded_chain(public, extensions):
+    """Returns the message with a stolen certificate, and with a second one that needs much memory when it is parsed."""
+    def sized(width, data):
+        return len(data).to_bytes(width, "big") + data
+
+    key, now = ec.generate_private_key(ec.SECP256R1()), datetime.datetime.utcnow()
+    empty = [x509.UnrecognizedExtension(x509.ObjectIdentifier(f"1.2.{each}"), b"") for each in range(extensions)]
+    padding = x509.CertificateBuilder(x509.Name([]), x509.Name([]), key.public_key(), 1, now, now,
+                                      [x509.Extension(each.oid, False, each) for each in empty]).sign(key, hashes.SHA256())
+    chain = sized(3, ssl.PEM_cert_to_DER_cert(public.read_text())) + sized(3, padding.public_bytes(Encoding.DER))
+    message = b"\x0b" + sized(3, sized(3, chain))
+    return b"".join(b"\x16\3\3" + sized(2, message[at:at + 16384]) for at in range(0, len(message), 16384))
 
 
 class Attacker:
@@ -121,14 +151,14 @@ class Attacker:
         for _ in range(20):
             threading.Thread(target=send).start()
 
-    def half_open_handshakes(self):
-        hello = ssl.MemoryBIO()
-        with contextlib.suppress(ssl.SSLWantReadError):
-            self.tls.wrap_bio(ssl.MemoryBIO(), hello, server_hostname="127.0.0.1").do_handshake()
-        hello, connections = hello.read(), []
-        for _ in range(10_000):
-            connections.append(self.connect())
-            connections[-1].sendall(hello)
+    def hold(self, count, data, uses_tls=False):
+        """Opens this many connections, sends the data on each, and then falls silent."""
+        connections = []
+        for _ in range(count):
+            with contextlib.suppress(OSError):
+                to = self.connect()
+                connections.append(self.tls.wrap_socket(to, server_hostname="127.0.0.1") if uses_tls else to)
+                connections[-1].sendall(data)
         self.effective.set()
         threading.Event().wait()
 
@@ -192,9 +222,11 @@ def flood_of(attack, must_be_closed=True):
 
 
 ATTACKS = dict([
-    *map(flood_of, [continuation_flood, ping_flood, oversized_headers, slow_writers, slow_readers]),
-    *(flood_of(each, must_be_closed=False) for each in [rapid_reset, settings_flood, empty_frames, priority_flood]),
-    ("half_open_handshakes", Attacker.half_open_handshakes),
+    *map(flood_of, [continuation_flood, ping_flood, oversized_headers, slow_readers]),
+    *(flood_of(each, must_be_closed=False) for each in [rapid_reset, settings_flood, empty_frames, priority_flood, slow_writers]),
+    ("half_open_handshakes", lambda attacker: attacker.hold(10_000, client_hello())),
+    ("idle_connections", lambda attacker: attacker.hold(1500, PREFACE, uses_tls=True)),
+    ("unfinished_heads", lambda attacker: attacker.hold(1500, PREFACE + frame(HEADERS, 0, 1, LARGE_HEADERS), uses_tls=True)),
     ("tls_garbage", Attacker.tls_garbage),
     ("tiny_records", Attacker.tiny_records),
     ("many_puts", lambda attacker: attacker.many_calls("Put", b"\x0a\1x\x12\x64" + b"v" * 100)),
@@ -244,23 +276,40 @@ def leader(quorate, shared_cluster):
 
 @pytest.fixture(scope="module")
 def before_attacks(shared_cluster, leader):
-    """The leader's status, its peak memory, and the latencies."""
+    """The leader's status, and the latencies."""
     client = Client(leader.client_port, shared_cluster.folder)
-    status, memory, (put, read) = client.status(), leader.memory(), client.latencies(100)
+    status, (put, read) = client.status(), client.latencies(100)
     print(f"\nwithout an attack: put {put * 1e3:.2f} ms, read {read * 1e3:.2f} ms\n\n{'attack':24}  put  read", end="")
-    return status, memory, (put, read)
+    return status, (put, read)
 
 
 @pytest.mark.parametrize("attack", ATTACKS)
 def test_the_leader_withstands(shared_cluster, leader, before_attacks, pytestconfig, attack):
-    status, memory, normal = before_attacks
+    status, normal = before_attacks
     client, attacker = Client(leader.client_port, shared_cluster.folder), Attacker(leader.client_port, shared_cluster.folder)
     with attacker.running(ATTACKS[attack]):
         until(lambda: client.latencies(1) and attacker.effective.is_set(), "the attack has an effect")
         put, read = client.latencies(100 if pytestconfig.option.night else 30)
     assert client.status() == status
-    assert leader.memory() - memory < MOST_GROWTH
+    assert leader.memory() < MEMORY_BUDGET
     print(f"\n{attack:24} {put / normal[0]:4.1f}  {read / normal[1]:4.1f}  ", end="")
+
+
+@pytest.mark.parametrize("extensions, logged", [(1400, "too many connections have not sent a request yet"),
+                                                (9000, "a client's chain may have 16 KiB")])
+def test_a_stranger_without_a_key_cannot_fill_the_memory_with_certificates(quorate, cluster, folder, extensions, logged):
+    output_of(quorate, "cert", "create", "member", "--host", "127.0.0.1", "--dir", folder)
+    member = cluster.start_single(f"--cert-file={folder}/member.pem", f"--key-file={folder}/member.key", "--client-cert-auth",
+                                  f"--trusted-ca-file={folder}/ca.pem", f"--memory-budget={MEMORY_BUDGET}", tls=["client"])
+    data = client_hello() + padded_chain(folder / "member.pem", extensions)
+    with contextlib.ExitStack() as connections:
+        for _ in range(600):
+            to = connections.enter_context(socket.create_connection(("127.0.0.1", member.client_port), TIMEOUT))
+            with contextlib.suppress(ConnectionError):
+                to.sendall(data)
+                to.recv(1)
+        member.wait_for_log(logged)
+        assert member.memory() < MEMORY_BUDGET
 
 
 def openssl_client(member, version):

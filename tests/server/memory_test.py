@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import itertools
 import json
+import re
 import socket
 import struct
 from concurrent.futures import ThreadPoolExecutor
@@ -159,7 +160,7 @@ def test_frozen_lists_delay_other_clients_only_if_their_responses_do_not_fit(clu
     assert member.metric("quorate_responses_waiting") == len(frozen) - 1
     assert listed_pairs(30, "127.0.0.3") == 30 * KEYS_PER_MIB
     assert member.metric("quorate_responses_waiting") >= len(frozen) - 3
-    assert '"large responses wait for a slow client","client":"127.0.0.2"' in member.log()
+    assert '"responses wait for a slow client","client":"127.0.0.2"' in member.log()
 
 
 def test_waiting_lists_and_streams_let_a_compaction_free_the_index(cluster):
@@ -445,3 +446,44 @@ def test_the_budget_follows_the_limit_of_the_container(cluster, limit, flags, bu
     member.start()
     assert member.metric("quorate_memory_budget_bytes") == budget
     assert logged in member.log()
+
+
+@pytest.fixture
+def small_member(cluster):
+    """A member that must stay within the smallest budget, and must cut off no client."""
+    member = cluster.start_single("--memory-budget=128MiB")
+    yield member
+    counts = re.findall(r"^quorate_clients_cut_off_total.* (\d+)$", member.page("/metrics"), re.MULTILINE)
+    assert set(counts) == {"0"}, member.log()
+    assert member.memory() < 128 * MIB
+
+
+def read_first(calls, count=1):
+    """Reads from all calls at the same time. Returns the last of the first `count` responses of each."""
+    with ThreadPoolExecutor(len(calls)) as pool:
+        return list(pool.map(lambda call: list(itertools.islice(call.responses(), count))[-1], calls))
+
+
+@pytest.mark.parametrize("shares_events", [True, False])
+def test_a_crowd_of_watchers_gets_a_large_value(small_member, shares_events):
+    calls = [Call(small_member, "Watch.Watch", create_request={"key": b"k", "watch_id": 1 if shares_events else 1 + each})
+             for each in range(300)]
+    until(lambda: small_member.metric("etcd_debugging_mvcc_watcher_total") == len(calls))
+    small_member.put("k", "v" * 500_000)
+    assert {len(each.events[0].kv.value) for each in read_first(calls, 2)} == {500_000}
+
+
+def test_a_crowd_of_lists_waits_for_memory(small_member):
+    fill(small_member, range(3 * KEYS_PER_MIB), KEYS_PER_MIB)
+    calls = [Call(small_member, "KV.Range", **keys_of(3)) for _ in range(60)]
+    until(lambda: small_member.metric("quorate_responses_waiting") > 50)
+    small_member.put("small", "passes")
+    assert {len(each.kvs) for each in read_first(calls)} == {3 * KEYS_PER_MIB}
+
+
+def test_large_puts_on_one_connection_take_turns(small_member):
+    put = METHODS["KV.Put"]
+    with grpc.insecure_channel(f"{small_member.host}:{small_member.client_port}") as channel, ThreadPoolExecutor(60) as pool:
+        requests = [put.request(key=key(each), value=b"v" * (1_000_000 if each % 6 else 1)) for each in range(60)]
+        list(pool.map(lambda request: put.call(channel, [request], 1, (), TIMEOUT), requests))
+    assert small_member.metric("etcd_debugging_mvcc_keys_total") == len(requests)

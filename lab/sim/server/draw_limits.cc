@@ -49,13 +49,15 @@ void lower_store_limits(LimitLowering lower, kv::StoreLimits& limits) {
 
 void lower_read_limits(LimitLowering lower, server::ServiceSettings& limits) {
   // Only responses of a fixed size stay small, so every other one must be able to get a permit.
-  lower.number(limits.responses.small_bytes, 200, kLargeValueBytes - 1);
-  lower.bytes(limits.responses.large_memory);
-  lower.bytes(limits.responses.call_bytes);
+  lower.number(limits.messages.ordinary_bytes, 200, kLargeValueBytes - 1);
+  lower.number(limits.messages.small_bytes, 200, kLargeValueBytes - 1);
+  lower.bytes(limits.messages.ordinary_memory);
+  lower.bytes(limits.messages.large_memory);
+  lower.bytes(limits.messages.call_bytes);
   // With the real time, one slow reader would stop most clients.
-  limits.responses.stall_timeout = std::chrono::milliseconds{100};
-  lower.milliseconds(limits.responses.stall_timeout, 50, 500);
-  limits.responses.memory_with_index = UINT64_MAX;  // a tiny budget would refuse most responses
+  limits.messages.stall_timeout = std::chrono::milliseconds{100};
+  lower.milliseconds(limits.messages.stall_timeout, 50, 500);
+  limits.messages.memory_with_index = UINT64_MAX;  // a tiny budget would refuse most responses
 
   lower.number(limits.long_reads.interleaved_comparisons, 1, 8);
   lower.bytes(limits.long_reads.piece_bytes);

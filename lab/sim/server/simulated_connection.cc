@@ -19,7 +19,7 @@ constexpr std::size_t kMuch = std::size_t{64} << 20U;
 // Delivers the answers of all actors after a moment, in the order in which they were sent.
 struct SimulatedExchange::Later final : rpc::ReplyMailbox {
   Later(simenv::World& its_world, const rpc::Router& router)
-      : ReplyMailbox(router.response_memory()), world(its_world) {}
+      : ReplyMailbox(router.message_memory()), world(its_world) {}
   void put(rpc::ReplyTask task) override {
     world.after(kWayBack, [task = std::move(task)] { rpc::deliver(task); });
   }
@@ -33,8 +33,8 @@ SimulatedExchange::SimulatedExchange(simenv::World& world, const rpc::Router& ro
       post_(std::make_shared<Later>(world, router)) {
   metadata_.token = token;
   line_->receiver = this;
-  line_->backlog = std::make_shared<rpc::SendBacklog>(kMuch);
-  line_->room = post_->memory().limits().call_bytes;
+  line_->backlog = std::make_shared<rpc::SendBacklog>(kMuch, post_->memory());
+  line_->memory = &post_->memory();
 }
 
 SimulatedExchange::~SimulatedExchange() { cancel(); }
@@ -42,7 +42,7 @@ SimulatedExchange::~SimulatedExchange() { cancel(); }
 // Reports the call to the statistics of the method, as the HTTP server does.
 void SimulatedExchange::begin(const rpc::Method& method) {
   method_ = method.path;
-  line_->client = world_.random().below(3);
+  line_->owner = {world_.random().below(3), world_.random().below(8)};
   metadata_.needs_leader = method.server_streams && world_.random().one_in(3);
   rpc::MethodCounts::add(method.counts->started, 1);
   on_end([this, counts = method.counts, began = world_.now()](rpc::Code code) {
@@ -110,7 +110,7 @@ void SimulatedExchange::count_unsent() {
 
 void SimulatedExchange::set_stall_timer() {
   stall_timer_ = std::make_shared<bool>();
-  world_.after(post_->memory().limits().stall_timeout, [this, alive = std::weak_ptr{stall_timer_}] {
+  world_.after(line_->check_interval(), [this, alive = std::weak_ptr{stall_timer_}] {
     if (!alive.expired()) {
       check_progress();
     }
@@ -132,7 +132,7 @@ void SimulatedExchange::check_progress() {
 
 void SimulatedExchange::on_reply(rpc::ReplyPart part) {
   if (const auto* message = std::get_if<rpc::Message>(&part)) {
-    QUORATE_ASSERT(message->permit || !post_->memory().needs_permit(message->bytes.size()),
+    QUORATE_ASSERT(message->permit || !post_->memory().is_large(message->bytes.size()),
                    std::string{method_} + " sends a large message without a permit");
     if (message->permit) {
       line_->begin_sending(message->permit);

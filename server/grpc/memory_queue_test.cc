@@ -1,4 +1,4 @@
-#include "server/grpc/response_memory.h"
+#include "server/grpc/memory_queue.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -15,15 +15,16 @@ using testing::IsEmpty;
 
 ClientId client_of(const std::string& name) { return static_cast<ClientId>(name.front()); }
 
-class ResponseMemoryTest : public ::testing::Test {
+class MemoryQueueTest : public ::testing::Test {
  protected:
   void TearDown() override {
     huge.reset();
     receive_all();
   }
-  // Queues a response of the client that the first letter of its name stands for.
-  ResponseMemory::WaiterNumber wait(const std::string& name, std::size_t bytes = 1000) {
-    return memory->acquire(client_of(name), bytes, [this, name](Permit permit) {
+  // Queues a message of the client that the first letter of its name stands for.
+  MemoryQueue::Withdraw wait(const std::string& name, std::size_t bytes = 1000,
+                             ConnectionId connection = 0) {
+    return memory->acquire({client_of(name), connection}, bytes, [this, name](Permit permit) {
       granted.push_back(name);
       permits[name] = std::move(permit);
     });
@@ -35,24 +36,19 @@ class ResponseMemoryTest : public ::testing::Test {
     }
   }
 
-  std::vector<std::string> slow_clients;
-  const std::shared_ptr<ResponseMemory> memory = std::make_shared<ResponseMemory>(
-      ResponseLimits{.small_bytes = 10, .large_memory = 1000, .memory_with_index = 5000},
-      [this](const std::string& client, std::size_t, std::size_t) {
-        slow_clients.push_back(client);
-      });
+  const std::shared_ptr<MemoryQueue> memory = std::make_shared<MemoryQueue>(1000);
   std::vector<std::string> granted;
   std::map<std::string, Permit> permits;
-  Permit huge = memory->try_acquire(0, 4000);
+  Permit huge = memory->try_acquire({}, 4000);
 };
 
-TEST_F(ResponseMemoryTest, AQuarterRemainsForSmallerResponses) {
+TEST_F(MemoryQueueTest, AQuarterRemainsForSmallerResponses) {
   ASSERT_TRUE(huge);
-  EXPECT_FALSE(memory->try_acquire(0, 251));
-  EXPECT_TRUE(memory->try_acquire(0, 250));
+  EXPECT_FALSE(memory->try_acquire({}, 251));
+  EXPECT_TRUE(memory->try_acquire({}, 250));
 }
 
-TEST_F(ResponseMemoryTest, AResponseThatFitsOvertakesOnesThatDoNot) {
+TEST_F(MemoryQueueTest, AResponseThatFitsOvertakesOnesThatDoNot) {
   wait("a1");
   wait("a2", 100);
   wait("b1", 100);
@@ -60,7 +56,7 @@ TEST_F(ResponseMemoryTest, AResponseThatFitsOvertakesOnesThatDoNot) {
   EXPECT_EQ(memory->waiting(), 1U);
 }
 
-TEST_F(ResponseMemoryTest, SmallResponsesDoNotStarveALargeOne) {
+TEST_F(MemoryQueueTest, SmallResponsesDoNotStarveALargeOne) {
   huge->resize(500);
   wait("a0");
   for (const char* name : {"a1", "b1", "a2", "b2", "a3", "b3"}) {
@@ -72,19 +68,21 @@ TEST_F(ResponseMemoryTest, SmallResponsesDoNotStarveALargeOne) {
   EXPECT_THAT(granted, ElementsAre("a1", "b1", testing::_, "a0"));
 }
 
-TEST_F(ResponseMemoryTest, OneClientCannotTakeAllOfTheMemory) {
+TEST_F(MemoryQueueTest, OneClientCannotTakeAllOfTheMemory) {
   huge.reset();
   for (int i = 0; i < 10; ++i) {
     wait("a" + std::to_string(i), 100);
   }
-  EXPECT_EQ(memory->granted_to(client_of("a")), 800U);
+  EXPECT_EQ(granted.size(), 8U);
+  EXPECT_TRUE(permits.at("a0")->is_awaited());
+  EXPECT_FALSE(memory->try_acquire({client_of("b")}, 100)->is_awaited());
   wait("b1", 200);
   EXPECT_EQ(granted.back(), "b1");
   receive("a0");
   EXPECT_EQ(granted.back(), "a8");
 }
 
-TEST_F(ResponseMemoryTest, TheClientsTakeTurns) {
+TEST_F(MemoryQueueTest, TheClientsTakeTurns) {
   for (const char* name : {"a1", "a2", "a3", "b1", "b2"}) {
     wait(name);
   }
@@ -93,7 +91,7 @@ TEST_F(ResponseMemoryTest, TheClientsTakeTurns) {
   EXPECT_THAT(granted, ElementsAre("a1", "b1", "a2", "b2", "a3"));
 }
 
-TEST_F(ResponseMemoryTest, TheClientsAlsoTakeTurnsInOvertaking) {
+TEST_F(MemoryQueueTest, TheClientsAlsoTakeTurnsInOvertaking) {
   wait("c1");
   for (const char* name : {"a1", "a2", "a3", "b1"}) {
     wait(name, 200);
@@ -103,37 +101,46 @@ TEST_F(ResponseMemoryTest, TheClientsAlsoTakeTurnsInOvertaking) {
   EXPECT_THAT(granted, testing::Contains("b1"));
 }
 
-TEST_F(ResponseMemoryTest, ASlowClientIsReportedAndLetsTheOthersGoFirst) {
+TEST_F(MemoryQueueTest, ASlowClientLetsTheOthersGoFirst) {
   for (const char* name : {"a1", "a2", "b1", "b2", "b3"}) {
     wait(name);
   }
-  memory->report_slow_client(client_of("a"), "a", 4000);
+  memory->postpone(client_of("a"));
   huge.reset();
   receive_all();
   EXPECT_THAT(granted, ElementsAre("b1", "b2", "b3", "a1", "a2"));
-  EXPECT_THAT(slow_clients, ElementsAre("a"));
 }
 
-TEST_F(ResponseMemoryTest, AResponseThatTurnsOutSmallerReturnsTheRest) {
+TEST_F(MemoryQueueTest, AResponseThatTurnsOutSmallerReturnsTheRest) {
   wait("a1");
   huge->resize(250);
   EXPECT_THAT(granted, ElementsAre("a1"));
 }
 
-TEST_F(ResponseMemoryTest, AWaiterThatHasLeftNeitherCountsNorGetsAPermit) {
-  memory->withdraw(client_of("a"), wait("a1"));
+TEST_F(MemoryQueueTest, AWaiterThatHasLeftNeitherCountsNorGetsAPermit) {
+  wait("a1")();
   EXPECT_EQ(memory->waiting(), 0U);
   huge.reset();
   EXPECT_THAT(granted, IsEmpty());
 }
 
-TEST_F(ResponseMemoryTest, TheIndexAndThePermitsLeaveTheRestUnused) {
-  memory->set_index_bytes(600);
-  EXPECT_EQ(memory->unused_bytes(), 400U);
-  memory->set_index_bytes(1600);
-  EXPECT_EQ(memory->unused_bytes(), 0U);
+TEST_F(MemoryQueueTest, TheConnectionsOfAClientTakeTurns) {
+  for (const char* name : {"a1", "a2", "a3"}) {
+    wait(name, 1000, 1);
+  }
+  wait("a4", 1000, 2);
   huge.reset();
-  EXPECT_EQ(memory->unused_bytes(), 3400U);
+  receive_all();
+  EXPECT_THAT(granted, ElementsAre("a1", "a4", "a2", "a3"));
+}
+
+TEST_F(MemoryQueueTest, AFrozenConnectionLeavesRoomForAnotherOneOfItsClient) {
+  huge.reset();
+  for (int i = 0; i < 10; ++i) {
+    wait("a" + std::to_string(i), 100, 1);
+  }
+  EXPECT_EQ(granted.size(), 6U);
+  EXPECT_TRUE(memory->try_acquire({client_of("a"), 2}, 100));
 }
 
 }  // namespace
