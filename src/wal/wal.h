@@ -283,6 +283,7 @@ class Wal {
   Result<void> recycle_segments();
   [[nodiscard]] std::uint32_t last_old_segment() const;
   [[nodiscard]] std::vector<OldEntries> entries_through(std::uint32_t last_segment) const;
+  [[nodiscard]] std::uint64_t bytes_in_oldest_segment(const GroupLog& group, Index deleted) const;
   [[nodiscard]] bool is_worth_copying() const;
   void rewrite_oldest();
   void copy_from_oldest(std::uint64_t budget, Reserve reserve);

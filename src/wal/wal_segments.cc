@@ -292,8 +292,28 @@ std::vector<OldEntries> Wal::take_old_entries() {
   return is_reported ? std::vector<OldEntries>{} : entries_through(last_old_segment());
 }
 
+// A group is also worth a snapshot if its entries in the oldest segment exceed an equal part of
+// half the reserve. Otherwise, a quiet group could keep all later segments in use.
 std::vector<OldEntries> Wal::entries_in_full_segments() const {
-  return entries_through(segments_.rbegin()->first - 1);
+  std::vector<OldEntries> found = entries_through(segments_.rbegin()->first - 1);
+  for (OldEntries& old : found) {
+    const std::uint64_t bytes = bytes_in_oldest_segment(*groups_.find(old.group), Index{});
+    old.is_worth_snapshot |= 8 * bytes * found.size() >= options_.segment_bytes;
+  }
+  return found;
+}
+
+// Returns a generous estimate of the room that a copy of these entries after `deleted` would take.
+std::uint64_t Wal::bytes_in_oldest_segment(const GroupLog& group, Index deleted) const {
+  constexpr std::uint64_t kEntryBytes = 32;
+  std::uint64_t bytes = 0;
+  for (std::size_t i = 0; i < group.extents().size(); ++i) {
+    const Extent& extent = group.extents()[i];
+    if (extent.segment == segments_.begin()->first && extent.last() > deleted) {
+      bytes += extent.bytes + extent.count * kEntryBytes;
+    }
+  }
+  return bytes;
 }
 
 // A group is worth a snapshot if it has at least a quarter of an equal part of the log. So all
@@ -423,9 +443,7 @@ Result<bool> Wal::rewrite_some(const SegmentPointer& oldest, GroupId id, std::ui
 // ---- Freeing a segment on a full disk
 
 bool Wal::can_free_segment(std::span<const GroupWrite> records) const {
-  // Generous estimates of what a record, and an entry besides its payload, take in a segment.
   constexpr std::uint64_t kRecordBytes = 128;
-  constexpr std::uint64_t kEntryBytes = 32;
   if (failed_ || segments_.size() == 1) {
     return false;
   }
@@ -437,13 +455,7 @@ bool Wal::can_free_segment(std::span<const GroupWrite> records) const {
     last = record.deletes_log() ? Index{UINT64_MAX} : std::max(last, record.compact.value_or(last));
   }
   for (const auto& [id, group] : groups_.all()) {
-    const Index deleted = deleted_through[id];
-    for (std::size_t i = 0; i < group.extents().size(); ++i) {
-      const Extent& extent = group.extents()[i];
-      if (extent.segment == segments_.begin()->first && extent.last() > deleted) {
-        bytes += extent.bytes + extent.count * kEntryBytes;
-      }
-    }
+    bytes += bytes_in_oldest_segment(group, deleted_through[id]);
   }
   return !needs_new_segment(bytes, Reserve::kUse);
 }
