@@ -52,7 +52,13 @@ std::optional<Outcome> CommandRouter::rejection_for(const BatchKey& key) const {
         key.route == RequestRoute::kThroughLeader && is_temporary(*rejection);
     return waits_for_repair ? std::nullopt : rejection;
   }
-  if (groups_.find(key.group)->waiting() >= context_.limits.max_requests) {
+  Replica& replica = *groups_.find(key.group);
+  if (replica.is_paused() && !replica.has_ended() && key.route == RequestRoute::kThroughLeader) {
+    return refused(Refusal::kBusy,
+                   "this replica is too far behind to learn the result; use another member",
+                   replica.leader());
+  }
+  if (replica.waiting() >= context_.limits.max_requests) {
     return refused(Refusal::kBusy, "too many commands wait to be committed and executed");
   }
   return std::nullopt;

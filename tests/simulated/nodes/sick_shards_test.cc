@@ -87,6 +87,7 @@ TEST_F(SickShards, AReplicaIsStalledUntilItKeepsUpAgain) {
   EXPECT_THAT(status(kThird).trouble, HasSubstr("has applied nothing"));
   write(60, 5'000);
   EXPECT_THAT(status(kThird).trouble, HasSubstr("accepts no more entries"));
+  EXPECT_EQ(cluster_->await(put(kThird, kFirstGroup)).why, Refusal::kBusy);
   hanging_.clear();
   run_for(3s);
   EXPECT_EQ(status(kThird).health, Health::kHealthy);
@@ -144,7 +145,10 @@ TEST_P(FullDisk, ANodeRecoversAsSoonAsItCanDeleteAPartOfItsLog) {
   } else {
     failing_snapshots_ = {kThird};
   }
-  ASSERT_TRUE(cluster_->await(put(kThird, kOtherGroup, 2'000)).done());
+  // The quiet group either fits into the reserve of the log, or must take a snapshot.
+  for (int i = 0; i < (GetParam() <= 4 ? 1 : 20); ++i) {
+    ASSERT_TRUE(cluster_->await(put(kThird, kOtherGroup, 2'000)).done());
+  }
   // Leaves room for a few small snapshots, but not for another segment.
   SimulatedDisk& disk = machine(kThird).disk();
   disk.set_quota(disk.used_bytes() + (5 + seed_) * (64U << 10U) + 48'000);
