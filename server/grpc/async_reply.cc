@@ -32,6 +32,9 @@ void ReplyChannel::remove_waiting(const Message& message) {
 bool ReplyChannel::set_unsent(std::size_t bytes) {
   const std::size_t before = unsent_.load(std::memory_order_relaxed);
   unsent_.store(bytes, std::memory_order_relaxed);
+  if (bytes < before) {
+    idle_time_ = Duration{0};
+  }
   sent_since_check_ += before - std::min(before, bytes);
   if (before > 0 && bytes == 0) {
     sending_.reset();  // other calls may still share the permit
@@ -112,8 +115,12 @@ ReplyChannel::Progress ReplyChannel::check_progress() {
     return Progress::kHoldsNothing;
   }
   const std::size_t sent = std::exchange(sent_since_check_, 0);
-  const bool is_stalled = (sent == 0 && holds_much()) || (permit && permit->is_too_slow(sent));
-  if (permit && permit->is_awaited()) {
+  idle_time_ += sent == 0 ? check_interval() : Duration{0};
+  const bool is_awaited = permit && permit->demand() != GrantedMemory::Demand::kNobody;
+  const bool is_frozen = idle_time_ >= memory->limits().stall_timeout;
+  const bool is_stalled =
+      (is_frozen && (holds_much() || is_awaited)) || (permit && permit->is_too_slow(sent));
+  if (is_awaited) {
     memory->report_slow_client(owner.client, client_name_, *permit);
   }
   return is_stalled ? Progress::kStalled : Progress::kReading;

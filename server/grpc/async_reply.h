@@ -147,10 +147,10 @@ class ReplyChannel : public std::enable_shared_from_this<ReplyChannel> {
   // Marks the call as over. The connection may still be sending its messages.
   void end();
 
-  // Judges the time since set_stall_timer() or the last check. While other responses wait for its
-  // memory, a client is reported as slow, and must have read a tenth of its permit. A call with a
-  // large message or a view of the store is also stalled if its client has read nothing. The owner
-  // ends a stalled call.
+  // Judges the time since set_stall_timer() or the last check. While other connections wait for its
+  // memory, a call must have sent a tenth of its permit. A call is also stalled if it has sent
+  // nothing for the stall timeout, although it holds a large message, a view of the store, or
+  // memory for which its own client waits. The owner ends a stalled call.
   Progress check_progress();
   [[nodiscard]] Duration check_interval() const;
 
@@ -173,6 +173,7 @@ class ReplyChannel : public std::enable_shared_from_this<ReplyChannel> {
   // This is set with `sending_`, because the receiver may end before the message.
   std::string client_name_;
   std::size_t sent_since_check_ = 0;
+  Duration idle_time_{0};  // for how long the checks have seen no progress
 };
 
 // A task for the actor that owns the call.
@@ -210,7 +211,12 @@ class PendingRequest {
   PendingRequest& operator=(const PendingRequest&) = delete;
   virtual ~PendingRequest() { *total_ -= bytes_; }
 
-  virtual void release() { *total_ -= std::exchange(bytes_, 0); }
+  virtual void release() {
+    *total_ -= std::exchange(bytes_, 0);
+    permit = nullptr;
+  }
+
+  Permit permit;  // of a large write
 
  private:
   const std::shared_ptr<std::atomic<std::size_t>> total_;

@@ -31,9 +31,17 @@ void GrantedMemory::resize(std::size_t bytes) {
   queue_->grant_waiting();
 }
 
-bool GrantedMemory::is_awaited() const {
+GrantedMemory::Demand GrantedMemory::demand() const {
   const MutexLock lock{queue_->mutex_};
-  return queue_->is_exhausted_ || queue_->clients_.contains(owner_.client);
+  const auto own = queue_->clients_.find(owner_.client);
+  const bool has_own_waiters = own != queue_->clients_.end();
+  const bool waits_alone = has_own_waiters && queue_->clients_.size() == 1 &&
+                           own->second.connections.size() == 1 &&
+                           own->second.connections.front().id == owner_.connection;
+  if (queue_->is_exhausted_ && !waits_alone) {
+    return Demand::kOthers;
+  }
+  return has_own_waiters ? Demand::kOwnClient : Demand::kNobody;
 }
 
 // ---- Sizes

@@ -46,12 +46,13 @@ class GrantedMemory {
   [[nodiscard]] std::size_t bytes() const { return bytes_.load(); }
   // Records the real size of the message. It never waits, even if the message has grown.
   void resize(std::size_t bytes);
-  // Returns whether a message waits that could use this memory.
-  [[nodiscard]] bool is_awaited() const;
+  // Who waits for this memory. kOwnClient waits only for the share of the client or connection.
+  enum class Demand : std::uint8_t { kNobody, kOwnClient, kOthers };
+  [[nodiscard]] Demand demand() const;
   // Returns whether a client that has moved so many bytes since the last check keeps others waiting
   // for too long.
   [[nodiscard]] bool is_too_slow(std::size_t moved_bytes) const {
-    return moved_bytes <= bytes() / 10 && is_awaited();
+    return moved_bytes <= bytes() / 10 && demand() == Demand::kOthers;
   }
   [[nodiscard]] MemoryQueue& queue() const { return *queue_; }
 

@@ -74,8 +74,8 @@ TEST_F(MemoryQueueTest, OneClientCannotTakeAllOfTheMemory) {
     wait("a" + std::to_string(i), 100);
   }
   EXPECT_EQ(granted.size(), 8U);
-  EXPECT_TRUE(permits.at("a0")->is_awaited());
-  EXPECT_FALSE(memory->try_acquire({client_of("b")}, 100)->is_awaited());
+  EXPECT_EQ(permits.at("a0")->demand(), GrantedMemory::Demand::kOwnClient);
+  EXPECT_EQ(memory->try_acquire({client_of("b")}, 100)->demand(), GrantedMemory::Demand::kNobody);
   wait("b1", 200);
   EXPECT_EQ(granted.back(), "b1");
   receive("a0");
@@ -122,6 +122,16 @@ TEST_F(MemoryQueueTest, AWaiterThatHasLeftNeitherCountsNorGetsAPermit) {
   EXPECT_EQ(memory->waiting(), 0U);
   huge.reset();
   EXPECT_THAT(granted, IsEmpty());
+}
+
+TEST_F(MemoryQueueTest, AConnectionNeedsNoMinimumRateForItsOwnQueue) {
+  huge.reset();
+  wait("a1", 400, 1);
+  wait("a2", 700, 1);
+  EXPECT_FALSE(permits.at("a1")->is_too_slow(1));
+  wait("a3", 700, 2);
+  EXPECT_TRUE(permits.at("a1")->is_too_slow(40));
+  EXPECT_FALSE(permits.at("a1")->is_too_slow(41));
 }
 
 TEST_F(MemoryQueueTest, TheConnectionsOfAClientTakeTurns) {

@@ -16,10 +16,11 @@ BufferedStream::BufferedStream(std::unique_ptr<env::Stream> socket, const FairSh
   socket_->listen(*this);
 }
 
-// Pauses the socket only if earlier input still waits. Most input is delivered before the next
-// read, and a pause costs two system calls.
+// Pauses the socket only if the input needs several turns. Most input is delivered before the
+// next read, and a pause costs two system calls.
 void BufferedStream::received(std::string_view bytes) {
-  set_paused(buffered() > 0 && !shares_.may_read_ahead(buffered()));
+  set_paused((buffered() > 0 || bytes.size() > kMinInputPiece) &&
+             !shares_.may_read_ahead(buffered()));
   if (input_.empty() || input_.back().bytes.size() >= kMinInputPiece) {
     input_.push_back({{}, shares_.accepted_writes()});
   }

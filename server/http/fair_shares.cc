@@ -18,6 +18,22 @@ constexpr Duration kPause = std::chrono::milliseconds{10};
 // The memory of a pending request without its message, roughly.
 constexpr std::size_t kRequestOverhead = 1024;
 constexpr Duration kCleanupInterval = std::chrono::seconds{10};
+constexpr std::size_t kFewPendingBytes = 16 * kRequestOverhead;
+
+// Counts a request for its client, and for all clients.
+class PendingOfClient final : public rpc::PendingRequest {
+ public:
+  PendingOfClient(const PendingTotals& client, const PendingTotals& all, std::size_t bytes)
+      : PendingRequest(client.bytes, bytes), all_(all.bytes, bytes) {}
+
+  void release() override {
+    PendingRequest::release();
+    all_.release();
+  }
+
+ private:
+  PendingRequest all_;
+};
 
 }  // namespace
 
@@ -149,26 +165,26 @@ void FairShares::set_memory(MeteredConnection& connection, ConnectionMemory memo
     close_new_connection();
   }
   while (memory_.total() > limits_.memory) {
-    const auto memory_of = [](const MeteredConnection* each) { return each->memory_.total(); };
-    std::ranges::max(client_with_most(&ClientShare::memory).connections, {}, memory_of)
-        ->cut_off(rpc::CutOff::kMemory);
+    const auto of_client = [](const auto& entry) { return entry.second.memory; };
+    const auto of_connection = [](const MeteredConnection* each) { return each->memory_.total(); };
+    const ClientShare& largest = std::ranges::max_element(clients_, {}, of_client)->second;
+    std::ranges::max(largest.connections, {}, of_connection)->cut_off(rpc::CutOff::kMemory);
   }
 }
 
-// Requires: there is a client.
-const ClientShare& FairShares::client_with_most(std::size_t ClientShare::* memory) const {
-  const auto memory_of = [memory](const auto& entry) { return entry.second.*memory; };
-  return std::ranges::max_element(clients_, {}, memory_of)->second;
-}
-
-// Returns false if there is no new connection.
+// Closes the oldest new connection, or returns false if there is none. If some clients have a large
+// part of these connections, chooses among theirs, so that their flood displaces no other client.
 bool FairShares::close_new_connection() {
   if (new_memory_ == 0) {
     return false;
   }
-  client_with_most(&ClientShare::new_memory)
-      .new_connections.front()
-      ->cut_off(rpc::CutOff::kNewConnections);
+  const auto rank_of = [this](const auto& entry) {
+    const ClientShare::Connections& connections = entry.second.new_connections;
+    const std::uint64_t age = connections.empty() ? 0 : last_id_ + 1 - connections.front()->id_;
+    return std::pair{entry.second.new_memory > new_memory_ / 8, age};
+  };
+  const ClientShare& client = std::ranges::max_element(clients_, {}, rank_of)->second;
+  client.new_connections.front()->cut_off(rpc::CutOff::kNewConnections);
   return true;
 }
 
@@ -197,8 +213,11 @@ rpc::RequestTicket FairShares::admit_request(const MeteredConnection& connection
   if (!may_add_request(connection)) {
     return nullptr;
   }
-  return std::make_shared<rpc::PendingRequest>(connection.client_->pending.bytes,
-                                               bytes + kRequestOverhead);
+  const PendingTotals& client = connection.client_->pending;
+  if (*pending_.bytes >= 2 * options_.max_pending_bytes && *client.bytes >= kFewPendingBytes) {
+    return nullptr;
+  }
+  return std::make_shared<PendingOfClient>(client, pending_, bytes + kRequestOverhead);
 }
 
 rpc::RequestTicket FairShares::admit_write(const MeteredConnection& connection, std::size_t bytes,

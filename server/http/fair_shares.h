@@ -5,7 +5,8 @@
 // - Time. The clients that have input take turns, and the one that has used the least time is next.
 //   Idle clients get no turns, so a single busy client can use the whole server.
 // - Pending requests. A client may fill only a part of the queues behind the port, such as those of
-//   the log and the workers. Its further input waits, and TCP's flow control stops the client.
+//   the log and the workers. Its further input waits, and TCP's flow control stops the client. If
+//   all clients together have too many, only those with very few are still served.
 // - Writes. If too many of them wait, the busy clients are refused (write_queue.h).
 // - Handshakes. An IP address may begin only a certain number of TLS handshakes per second.
 // - Memory. Messages wait for it, and the clients take turns (server/grpc/message_memory.h). The
@@ -16,8 +17,9 @@
 //       fixed costs above L / 2   the port is full, as at its limit of connections
 //       both together above L     the client with the most memory loses a connection
 //
-// - New connections, which have not sent a request yet, share another L / 4. If they exceed it, the
-//   client that uses most of it loses its oldest one. So strangers cannot displace the others.
+// - New connections, which have not sent a request yet, share another L / 4. Beyond that, the
+//   oldest one is closed, preferably of a client that uses much of it. So strangers cannot displace
+//   the other connections.
 #pragma once
 
 #include <cstddef>
@@ -148,7 +150,6 @@ class FairShares {
   static void enqueue(MeteredConnection& connection, ClientShare::Connections& queue);
   static void dequeue(MeteredConnection& connection);
   void count_memory(MeteredConnection& connection, ConnectionMemory memory);
-  [[nodiscard]] const ClientShare& client_with_most(std::size_t ClientShare::* memory) const;
   bool close_new_connection();
   bool admit_handshake(ClientShare& client, Instant now) const;
   Instant admit_waiting_handshakes(Instant now);
@@ -168,6 +169,7 @@ class FairShares {
   std::size_t connections_ = 0;
   ConnectionMemory memory_;  // without the new connections
   std::size_t new_memory_ = 0;
+  PendingTotals pending_;  // of the requests other than writes
   WriteQueue writes_{options_};
   Instant last_run_;
   Instant next_cleanup_;

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <deque>
 #include <string>
@@ -179,6 +180,29 @@ TEST_F(FairSharesTest, SmallResponsesWaitEarlierLongBeforeAConnectionIsClosed) {
   EXPECT_EQ(messages.room(SIZE_MAX, 1), SIZE_MAX);
 }
 
+TEST_F(FairSharesTest, ManyClientsTogetherHaveALimitForPendingRequests) {
+  options.max_pending_bytes = 100'000;
+  std::vector<rpc::RequestTicket> tickets;
+  for (int i = 0; i < 10; ++i) {
+    const BusyConnection& connection = connect(std::to_string(i));
+    while (auto ticket = shares.admit_request(connection, 19'000)) {
+      tickets.push_back(std::move(ticket));
+    }
+  }
+  EXPECT_EQ(tickets.size(), 2 * 5 + 8U) << "each further client gets only one request";
+}
+
+TEST_F(FairSharesTest, AFloodFromManyAddressesDisplacesItsOldConnections) {
+  for (int i = 0; i < 100; ++i) {
+    accept(std::to_string(i), 5);
+  }
+  const std::array honest{&accept("a", 10), &accept("a", 10)};
+  for (int i = 100; i < 103; ++i) {
+    accept(std::to_string(i), 5);
+  }
+  EXPECT_FALSE(honest[0]->is_closed || honest[1]->is_closed);
+}
+
 TEST_F(FairSharesTest, IdleConnectionsFillThePortWithHalfOfItsMemory) {
   while (shares.make_room_for("a:1")) {
     connect("a", 100);
@@ -188,14 +212,14 @@ TEST_F(FairSharesTest, IdleConnectionsFillThePortWithHalfOfItsMemory) {
 
 TEST_F(FairSharesTest, AFloodOfNewConnectionsDisplacesOnlyItsOwnOldestOnes) {
   const BusyConnection& established = connect("a", 200);
-  const BusyConnection& honest = accept("b", 50);
-  for (const std::size_t memory : {100U, 1U}) {  // the limit of the memory, and that of the number
+  const BusyConnection& honest = accept("b", 5);
+  for (const std::size_t memory : {5U, 1U}) {  // the limit of the memory, and that of the number
     for (int i = 0; i < 300; ++i) {
       ASSERT_TRUE(shares.make_room_for("a:1"));
       EXPECT_FALSE(accept("a", memory).is_closed);
     }
     const auto open = std::ranges::count(connections, false, &BusyConnection::is_closed);
-    EXPECT_EQ(open, memory == 1 ? 200 : 4);
+    EXPECT_EQ(open, memory == 1 ? 200 : 51);
   }
   EXPECT_FALSE(established.is_closed || honest.is_closed);
 }

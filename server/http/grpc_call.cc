@@ -120,7 +120,7 @@ void GrpcCall::received(std::string_view bytes) {
   }
   std::string_view message;
   while (!is_over() && reader_.next(bytes, message)) {
-    release_request_permit();  // the limit for pending requests takes over
+    on_message_received();
     const std::size_t limit = call_context_.options.max_message_fields;
     if (message.size() > limit &&
         !rpc::has_at_most_fields(message, *rpc::descriptor_of(method_.path).input_type(), limit)) {

@@ -279,17 +279,18 @@ TEST_F(LargeRequestTest, WaitsWithoutADeadlineAndLetsSmallOnesPass) {
 TEST_F(LargeRequestTest, MustArriveAtAMinimumRateOnlyWhileAnotherOneWaits) {
   other.reset();
   const auto slow = begin_request(1000);
-  const Duration interval = world.memory().limits().short_timeout();
+  const Duration interval = world.memory().limits().short_timeout() * 11 / 10;
   pass(interval);
   pass(interval);
-  const auto waiting = begin_request(SIZE_MAX);
-  client.server().has_waiting_input = true;  // the server is the slow one
+  bool is_granted = false;
+  requests.acquire({2}, kBytes, [&](const rpc::Permit&) { is_granted = true; });
+  client.server().has_waiting_input = true;  // the server may be the slow one
+  pass(interval);
   pass(interval);
   EXPECT_EQ(client.heard(slow).status(), "none");
-  client.server().has_waiting_input = false;
   pass(interval);
   EXPECT_EQ(client.heard(slow).status(), "4");
-  EXPECT_EQ(client.heard(waiting).status(), "0");
+  EXPECT_TRUE(is_granted);
 }
 
 TEST_F(LargeRequestTest, IsRefusedIfTooManyOfItsClientWait) {

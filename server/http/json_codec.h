@@ -43,6 +43,11 @@ class JsonSplitter {
   // Returns whether the last object is incomplete.
   [[nodiscard]] bool is_within() const { return !buffer_.empty(); }
   [[nodiscard]] std::size_t buffered() const { return buffer_.capacity(); }
+  // Forgets the stream so far, and frees the buffer, which an assignment would keep.
+  void clear() {
+    std::string{}.swap(buffer_);
+    *this = JsonSplitter{max_size_};
+  }
 
  private:
   bool scan();

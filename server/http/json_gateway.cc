@@ -247,11 +247,11 @@ void GatewayCall::take_objects() {
     if (!object) {
       break;
     }
-    release_request_permit();
+    on_message_received();
     parse_object(std::move(*object));
   }
   if (!method_.client_streams && !awaits_object()) {
-    splitter_ = JsonSplitter{text_limit(method_, call_context_.options)};
+    splitter_.clear();
   }
   if (splitter_.is_too_long()) {
     refuse(larger_than(std::min(call_context_.options.max_message_bytes,
@@ -325,7 +325,7 @@ void GatewayCall::put_message(rpc::Message message) {
 
 void GatewayCall::put_end(const rpc::Status& status) {
   if (splitter_.is_within()) {  // the incomplete request has lost its permit
-    splitter_ = JsonSplitter{text_limit(method_, call_context_.options)};
+    splitter_.clear();
   }
   const int web_status = web_status_of(status.code);
   rpc::Message result = std::move(result_);  // the call lives on until its client has read an error

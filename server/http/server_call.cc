@@ -71,6 +71,12 @@ bool ServerCall::pass_message(std::string_view message) {
   if (!ticket_) {
     return false;
   }
+  // A write keeps its permit until it is applied, so that large writes wait instead of filling the
+  // queue of writes. Other requests may wait for their client, and must not keep it for so long.
+  if (rpc::Permit permit = std::move(received_permit_);
+      permit && method_.overload == rpc::OverloadClass::kLimited) {
+    ticket_->permit = std::move(permit);
+  }
   ++delivered_messages_;
   rpc::MethodCounts::add(method_.counts->messages_received, 1);
   rpc::MethodCounts::add(method_.counts->bytes_received, message.size());
@@ -137,14 +143,15 @@ void ServerCall::on_request_permit(rpc::Permit permit) {
   }
   request_permit_ = std::move(permit);
   received_since_check_ = 0;
+  excused_checks_ = 0;
   last_received_ = call_context_.now();
   const Duration interval = call_context_.mailbox->memory().limits().short_timeout();
   call_context_.wheel.set(request_timer_, last_received_ + interval);
   exchange_.resume_request(request_permit_->bytes());
 }
 
-void ServerCall::release_request_permit() {
-  request_permit_.reset();
+void ServerCall::on_message_received() {
+  received_permit_ = std::move(request_permit_);
   if (leave_request_queue_) {
     std::exchange(leave_request_queue_, nullptr)();
     if (!has_ended_) {
@@ -160,7 +167,9 @@ void ServerCall::check_request(Instant now) {
   last_received_ = received > 0 ? now : last_received_;
   const bool is_in_time = request_permit_ && !request_permit_->is_too_slow(received) &&
                           now < last_received_ + call_context_.options.body_deadline;
-  if (is_in_time || exchange_.is_input_waiting()) {
+  // The client can cause waiting input, too, so this excuses it only for a while.
+  constexpr int kMaxExcusedChecks = 2;
+  if (is_in_time || (exchange_.is_input_waiting() && ++excused_checks_ <= kMaxExcusedChecks)) {
     const Duration interval = call_context_.mailbox->memory().limits().short_timeout();
     call_context_.wheel.set(request_timer_, now + interval);
     return;
@@ -297,7 +306,8 @@ void ServerCall::end(rpc::Code code) {
   }
   channel_->end();
   ticket_.reset();
-  release_request_permit();
+  on_message_received();
+  received_permit_.reset();
   deadline_alarm_.cancel();
   request_timer_.cancel();
 }

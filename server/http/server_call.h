@@ -70,8 +70,8 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   // still incomplete; 0 means none. A message that exceeds the window of a stream waits for a
   // permit.
   void on_body(std::size_t received, std::size_t message_bytes);
-  // Returns the permit of a message that is complete now.
-  void release_request_permit();
+  // Records that the message is complete. pass_message() takes over its permit.
+  void on_message_received();
   [[nodiscard]] bool has_request_permit() const { return request_permit_ != nullptr; }
 
   void on_reply(rpc::ReplyPart part) override;
@@ -101,6 +101,8 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   // For a large request: its place in the queue, or its permit, and the progress of its client.
   rpc::MemoryQueue::Withdraw leave_request_queue_;
   rpc::Permit request_permit_;
+  rpc::Permit received_permit_;  // from the end of the message until pass_message()
+  int excused_checks_ = 0;
   std::size_t received_since_check_ = 0;
   Instant last_received_;
   std::unique_ptr<rpc::Handler> handler_;

@@ -481,9 +481,17 @@ def test_a_crowd_of_lists_waits_for_memory(small_member):
     assert {len(each.kvs) for each in read_first(calls)} == {3 * KEYS_PER_MIB}
 
 
-def test_large_puts_on_one_connection_take_turns(small_member):
-    put = METHODS["KV.Put"]
-    with grpc.insecure_channel(f"{small_member.host}:{small_member.client_port}") as channel, ThreadPoolExecutor(60) as pool:
-        requests = [put.request(key=key(each), value=b"v" * (1_000_000 if each % 6 else 1)) for each in range(60)]
-        list(pool.map(lambda request: put.call(channel, [request], 1, (), TIMEOUT), requests))
+@pytest.mark.parametrize("route", ["one connection", "many connections", "JSON"])
+def test_large_puts_take_turns(small_member, route):
+    put, address = METHODS["KV.Put"], f"{small_member.host}:{small_member.client_port}"
+    requests = [put.request(key=key(each), value=b"v" * (1_000_000 if each % 6 else 1)) for each in range(60)]
+
+    def send(request):
+        if route == "JSON":
+            return small_member.put(request.key.decode(), request.value.decode())
+        with grpc.insecure_channel(address, [("grpc.use_local_subchannel_pool", 1)]) as own:
+            return put.call(shared if route == "one connection" else own, [request], 1, (), TIMEOUT)
+
+    with grpc.insecure_channel(address) as shared, ThreadPoolExecutor(len(requests)) as pool:
+        list(pool.map(send, requests))
     assert small_member.metric("etcd_debugging_mvcc_keys_total") == len(requests)
