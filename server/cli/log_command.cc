@@ -89,9 +89,9 @@ void add_log_command(CLI::App& app, int& exit_code, ForceCheck check) {
       app.add_subcommand("log", "Inspect a node's log, or recover from the loss of a majority");
   command->require_subcommand(1);
   command->footer(
-      "Exit code 0: the log is not corrupted. (A torn write at its end is not corruption: it was\n"
-      "never durable.) 1: the log is corrupted, and the output shows where. 2: the directory does\n"
-      "not exist.");
+      "Exit code 0: no corruption was found. (Damage at the very end cannot be told from a write\n"
+      "that a crash has torn.) 1: the log is corrupted, and the output shows where. 2: the\n"
+      "directory does not exist.");
   auto directory = std::make_shared<std::string>();
   const auto add = [&](const char* name, const char* help, int (*run)(const std::string&)) {
     CLI::App* subcommand = command->add_subcommand(name, help);

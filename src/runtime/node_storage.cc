@@ -46,8 +46,11 @@ Result<NodeStorage> NodeStorage::open(env::Env& env, const RuntimeOptions& optio
   }
   storage.lost = std::move(opened->lost);
   if (opened->torn) {
-    log_note(observer, "the last write of the log was torn by a crash, and is removed",
-             {{"error", wal::describe(*opened->torn)}});
+    log_note(observer, "the end of the log is torn or damaged, and is removed",
+             {{"error", wal::describe(*opened->torn)},
+              {"advice",
+               "this is normal after a crash. Otherwise check the disk, because the end may have "
+               "had acknowledged entries"}});
   }
   storage.wal = std::move(opened->wal);
   storage.groups = std::move(opened->groups);

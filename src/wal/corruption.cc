@@ -31,7 +31,7 @@ std::string describe(const DamagedCopy& damaged) {
 
 std::string describe(const TornWrite& tail) {
   return place(tail.segment, tail.offset) + ": torn: batch " + std::to_string(tail.sequence) +
-         " and later ones were never durable";
+         " is unreadable, and nothing shows whether it or later ones were durable";
 }
 
 }  // namespace quorate::wal

@@ -16,7 +16,7 @@ using Say = std::function<void(const std::string& line)>;
 Result<bool> dump(env::Files& files, const std::string& directory, const Say& print);
 
 // Prints a line for each damaged place, and a summary. Returns true if nothing is damaged. A torn
-// write is not damage, because it was never durable.
+// end does not count, because a crash is its usual cause.
 Result<bool> verify(env::Files& files, const std::string& directory, const Say& print);
 
 }  // namespace quorate::wal

@@ -12,16 +12,16 @@
 // unknown. All later calls of the log writer return the same error. The log must be opened again,
 // preferably by a new process.
 //
-// Corruption. Damaged data that was durable is never mistaken for a torn write. open() reports it
-// in two forms:
+// Corruption. Damage to a batch that a later one proves durable is never mistaken for a torn write.
+// open() reports it in two forms:
 //
 //   - LostEntry: an entry with a known index, term and checksum. repair() accepts a peer's copy.
 //   - UnknownLoss: batches with unknown content (rule 12). The caller repairs the groups that may
 //     be affected, and then calls mark_losses_repaired().
 //
-// If hard state is lost, open() returns an error, because the disk counts as lost. Damage to the
-// very last batch is not recognized, because it looks like a torn write. So an idle log writer
-// calls append_end_marker(), which appends an empty batch.
+// If hard state is lost, open() returns an error, because the disk counts as lost. Damage that
+// extends to the end of the log is not recognized, because it looks like a torn write. An idle log
+// writer calls append_end_marker(), so that the last batch is an empty one.
 //
 // Disk space. Segments have a fixed size, and are reused when no group needs them. Each segment
 // begins with the state of all groups, so older ones are only needed for their entries. If there

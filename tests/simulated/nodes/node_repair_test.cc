@@ -56,7 +56,7 @@ class NodeRepair : public quorate::testing::SimulatedNodes {
     start(i);
     EXPECT_EQ(get(i, "last"), std::string(300, 'L'));
     EXPECT_TRUE(noted("the log is repaired"));
-    EXPECT_FALSE(noted("torn by a crash"));
+    EXPECT_FALSE(noted("torn or damaged"));
   }
   // Corrupts a different entry on each node. At first, no node can lead, and each one must fetch
   // its entry from another fenced replica.
