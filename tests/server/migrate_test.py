@@ -294,6 +294,17 @@ def test_etcd_does_not_start_empty_on_a_new_member_or_a_fresh_restore_of_quorate
     assert keys(member) == {"k"}
 
 
+def test_the_check_finds_a_stale_peer_url(cluster, migration):
+    _, moved = cluster.define("ab", *FAST)
+    migration.start("etcd")
+    assert "listens at its registered peer URL" in migration.step("check", moved)
+    moved.stop()
+    moved.peer_url = moved.peer_url.replace("127.0.0.1", "127.0.0.2")
+    moved.launch()
+    until(lambda: "etcdctl member update" in migration.try_step("check", moved).stdout)
+    assert migration.try_step("check", moved).returncode == 1
+
+
 @pytest.mark.night
 def test_v2_keys_and_damaged_files_are_refused(cluster, folder, migration):
     if "--enable-v2" not in (usage := run("etcd", "--help")).stdout + usage.stderr:

@@ -1,5 +1,6 @@
 #include "server/tools/migrate/preflight.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <optional>
@@ -74,8 +75,8 @@ std::vector<std::string> zero_separated(const std::string& path) {
 
 // Checks the flags and the certificates of the process as `quorate serve` would. Adds its --wal-dir
 // to `paths`.
-Result<void> check_flags(env::Env& env, const std::string& process, MemberPaths& paths,
-                         PreflightReport& report) {
+Result<server::ServerConfig> check_flags(env::Env& env, const std::string& process,
+                                         MemberPaths& paths, PreflightReport& report) {
   std::vector<std::string> words = zero_separated(process + "/cmdline");
   if (!words.empty()) {
     words.erase(words.begin());
@@ -107,16 +108,55 @@ Result<void> check_flags(env::Env& env, const std::string& process, MemberPaths&
   for (const std::string& warning : server::key_file_warnings(*options)) {
     add_line(report, "note", warning);
   }
-  return {};
+  return config;
+}
+
+// Returns whether a connection to this address arrives at one of the member's peer ports.
+bool listens_at(env::Env& env, const server::ServerConfig& config, const env::Address& address) {
+  const bool is_name = address.host.find_first_not_of("0123456789.") != std::string::npos &&
+                       address.host.find(':') == std::string::npos;
+  return std::ranges::any_of(config.listen_peers, [&](const env::Address& at) {
+    const bool may_match = is_name || at.host == "0.0.0.0" || at.host == "::";
+    return at == address ||
+           (at.port == address.port && may_match && env.can_listen({address.host, 0}));
+  });
+}
+
+// etcd works although a member has left its registered peer URL, but Quorate refuses such a member.
+void check_peer_urls(env::Env& env, const server::ServerConfig& config,
+                     const migrationpb::Member& own, PreflightReport& report) {
+  bool is_advertised = false;
+  for (const std::string& text : own.peer_urls()) {
+    const auto url = env::Url::parse(text);
+    if (url && listens_at(env, config, url->at)) {
+      add_line(report, "ok", "this member listens at its registered peer URL");
+      return;
+    }
+    is_advertised |= url && std::ranges::count(config.advertised, url->at) > 0;
+  }
+  const std::string text = fmt::format(
+      "this member does not listen at its registered peer URL {}, and Quorate accepts it only "
+      "there",
+      fmt::join(own.peer_urls(), ","));
+  const std::string remedy =
+      fmt::format("run `etcdctl member update {:x} --peer-urls URL`", own.id());
+  if (is_advertised) {
+    add_line(report, "note", fmt::format("{}; unless that URL forwards to it, {}", text, remedy));
+  } else {
+    add_result(report, invalid(fmt::format("{}; first {} with its real URL", text, remedy)), "");
+  }
 }
 
 // Returns the placeholders for the states of the members.
 Result<std::string> check_running_etcd(env::Env& env, MemberPaths& paths, PreflightReport& report) {
+  Result<server::ServerConfig> config = invalid("no running etcd is visible");
   if (const auto process = process_with(env.files(), paths.etcd_database())) {
-    add_result(report, check_flags(env, *process, paths, report),
+    config = check_flags(env, *process, paths, report);
+    add_result(report, config ? Result<void>{} : config.error(),
                "Quorate accepts the flags and the certificates of the running etcd");
   } else {
-    add_line(report, "note", "no running etcd is visible from here, so its flags are not checked");
+    add_line(report, "note",
+             "no running etcd is visible from here, so its flags and its peer URL are not checked");
   }
   // A read can fail because etcd changes the files meanwhile.
   constexpr int kAttempts = 3;
@@ -127,6 +167,11 @@ Result<std::string> check_running_etcd(env::Env& env, MemberPaths& paths, Prefli
   QUORATE_RETURN_IF_ERROR(member);
   add_result(report, check_convertible(*member, /*discards_v2_data=*/false),
              fmt::format("the data of etcd 3.{} can be converted", member->minor_version));
+  const auto own =
+      std::ranges::find(member->members, member->log.identity.member(), &migrationpb::Member::id);
+  if (config && own != member->members.end() && member->members.size() > 1) {
+    check_peer_urls(env, *config, *own, report);
+  }
   std::string states;
   for (const migrationpb::Member& each : member->members) {
     add_line(report, each.is_learner() ? "learner" : "member",
