@@ -87,17 +87,17 @@ Result<void> ChangeLog::flush() {
   return {};
 }
 
-Result<void> ChangeLog::finish_file() {
+Result<std::optional<ChangesFile>> ChangeLog::finish_file() {
   QUORATE_ASSERT(!is_inside_revision());
   QUORATE_RETURN_IF_ERROR(flush());
-  if (writer_) {
-    QUORATE_RETURN_IF_ERROR(finish_open_file(files_, writer_->whole()));
-  }
+  auto finished =
+      writer_ ? finish_open_file(files_, writer_->whole()) : std::optional<ChangesFile>{};
+  QUORATE_RETURN_IF_ERROR(finished);
   writer_.reset();
   sample_at_start_ = sample_;
   // Each file has the TTLs for its own puts, because the earlier files may be deleted.
   mentioned_leases_.clear();
-  return {};
+  return finished;
 }
 
 }  // namespace quorate::backup

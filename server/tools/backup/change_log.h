@@ -40,8 +40,9 @@ class ChangeLog {
 
   // Writes the collected block.
   Result<void> flush();
-  // Writes the collected block, and finishes the open file. Requires: not is_inside_revision().
-  Result<void> finish_file();
+  // Writes the collected block, and finishes the open file, if there is one. Returns this file.
+  // Requires: not is_inside_revision().
+  Result<std::optional<ChangesFile>> finish_file();
   // Returns the part of the open file that ends with a whole revision, or null if there is none.
   [[nodiscard]] const ChangesFile* open_file() const {
     return writer_ ? &writer_->whole() : nullptr;

@@ -220,7 +220,7 @@ Result<void> scan_open_file(env::Files& files, ChangesFile& file) {
   return {};
 }
 
-Result<void> finish_open_file(env::Files& files, const ChangesFile& file) {
+Result<std::optional<ChangesFile>> finish_open_file(env::Files& files, const ChangesFile& file) {
   QUORATE_ASSERT(is_open(file));
   const std::string folder = env::parent_of(file.path);
   const std::string finished = env::join(
@@ -228,14 +228,17 @@ Result<void> finish_open_file(env::Files& files, const ChangesFile& file) {
       fmt::format("changes-{:012}-{:012}-{}.zst", file.first, file.last, name_of(file.time)));
   // A copy of the folder can contain a file under both names.
   if (file.time == Time{} || files.exists(finished)) {
-    return files.remove(file.path);
+    QUORATE_RETURN_IF_ERROR(files.remove(file.path));
+    return std::optional<ChangesFile>{};
   }
   const auto opened = files.open(file.path, env::OpenMode::kWrite);
   QUORATE_RETURN_IF_ERROR(opened);
   QUORATE_RETURN_IF_ERROR((*opened)->resize(file.bytes));
   QUORATE_RETURN_IF_ERROR((*opened)->sync());
   QUORATE_RETURN_IF_ERROR(files.rename(file.path, finished));
-  return files.sync_directory(folder);
+  QUORATE_RETURN_IF_ERROR(files.sync_directory(folder));
+  return std::optional{
+      ChangesFile{finished, file.history, file.first, file.last, file.time, file.bytes}};
 }
 
 Result<void> read_changes(env::Files& files, const ChangesFile& file, const Moment& until,

@@ -40,8 +40,9 @@ std::optional<ChangesFile> parse_changes_name(const std::string& folder, std::st
 [[nodiscard]] inline bool is_open(const ChangesFile& file) { return file.path.ends_with(".open"); }
 // Reads an open file, and sets the fields that its name lacks.
 Result<void> scan_open_file(env::Files& files, ChangesFile& file);
-// Cuts an open file after its last whole revision, and renames it. Deletes it if it is empty.
-Result<void> finish_open_file(env::Files& files, const ChangesFile& file);
+// Cuts an open file after its last whole revision, and renames it. Returns the finished file, or
+// nullopt if it was empty or a duplicate, and is deleted.
+Result<std::optional<ChangesFile>> finish_open_file(env::Files& files, const ChangesFile& file);
 
 // How far a reader has come.
 struct Reached {

@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include <absl/container/flat_hash_map.h>
 #include <absl/strings/str_join.h>
 #include <fmt/format.h>
 
@@ -23,7 +24,27 @@ std::vector<SnapshotFile>::const_iterator newest_until(const std::vector<Snapsho
   return later == snapshots.begin() ? later : later - 1;
 }
 
-Result<void> read_size(env::Files& files, const std::string& path, std::uint64_t& bytes) {
+using Sizes = absl::flat_hash_map<std::string_view, std::uint64_t>;  // by path
+
+Sizes sizes_of_finished_files(const std::vector<History>& histories) {
+  Sizes sizes;
+  for (const History& history : histories) {
+    for (const SnapshotFile& file : history.snapshots) {
+      sizes[file.path] = file.bytes;
+    }
+    for (const ChangesFile& file : history.changes) {
+      sizes[file.path] = file.bytes;
+    }
+  }
+  return sizes;
+}
+
+Result<void> read_size(env::Files& files, const Sizes& known, const std::string& path,
+                       std::uint64_t& bytes) {
+  if (const auto found = known.find(path); found != known.end()) {
+    bytes = found->second;
+    return {};
+  }
   const auto file = files.open(path, env::OpenMode::kRead);
   QUORATE_RETURN_IF_ERROR(file);
   const auto size = (*file)->size();
@@ -32,19 +53,20 @@ Result<void> read_size(env::Files& files, const std::string& path, std::uint64_t
   return {};
 }
 
-Result<void> read_history(env::Files& files, History& history, OpenFiles open_files) {
+Result<void> read_history(env::Files& files, History& history, OpenFiles open_files,
+                          const Sizes& known) {
   const auto entries = files.list(history.path);
   QUORATE_RETURN_IF_ERROR(entries);
   history.snapshots.clear();
   history.changes.clear();
   for (const env::DirectoryEntry& entry : *entries) {
     if (auto snapshot = parse_snapshot_name(history.path, entry.name)) {
-      QUORATE_RETURN_IF_ERROR(read_size(files, snapshot->path, snapshot->bytes));
+      QUORATE_RETURN_IF_ERROR(read_size(files, known, snapshot->path, snapshot->bytes));
       history.snapshots.push_back(std::move(*snapshot));
     }
     auto changes = parse_changes_name(history.path, entry.name, history.began);
     if (changes && !is_open(*changes)) {
-      QUORATE_RETURN_IF_ERROR(read_size(files, changes->path, changes->bytes));
+      QUORATE_RETURN_IF_ERROR(read_size(files, known, changes->path, changes->bytes));
       history.changes.push_back(std::move(*changes));
     } else if (changes && open_files == OpenFiles::kRead) {
       QUORATE_RETURN_IF_ERROR(scan_open_file(files, *changes));
@@ -108,14 +130,6 @@ Reached Interval::position_before(const Moment& moment) const {
   return position;
 }
 
-std::int64_t History::highest_revision() const {
-  std::int64_t highest = snapshots.empty() ? 0 : snapshots.back().revision;
-  for (const ChangesFile& file : changes) {
-    highest = std::max(highest, file.last);
-  }
-  return highest;
-}
-
 History history_at(const std::string& folder, Time began) {
   const std::string name = fmt::format("{}{}", kHistoryPrefix, name_of(began));
   return {name, env::join(folder, name), began};
@@ -149,12 +163,30 @@ void find_intervals(History& history) {
     }
   }
   history.unreachable.insert(history.unreachable.end(), next, history.changes.end());
+  history.highest_revision = history.snapshots.empty() ? 0 : history.snapshots.back().revision;
+  for (const ChangesFile& file : history.changes) {
+    history.highest_revision = std::max(history.highest_revision, file.last);
+  }
+}
+
+void add_file(History& history, const ChangesFile& file) {
+  history.changes.push_back(file);
+  if (history.intervals.empty() || file.first != history.highest_revision + 1 ||
+      history.intervals.back().last_revision != history.highest_revision) {
+    find_intervals(history);
+    return;
+  }
+  Interval& interval = history.intervals.back();
+  interval.changes.push_back(file);
+  interval.last_revision = history.highest_revision = file.last;
+  interval.to = std::max(interval.to, file.time);
 }
 
 Result<std::vector<History>> read_folder(env::Files& files, const std::string& folder,
-                                         OpenFiles open_files) {
+                                         OpenFiles open_files, const std::vector<History>& known) {
   const auto entries = files.list(folder);
   QUORATE_RETURN_IF_ERROR(entries);
+  const Sizes sizes = sizes_of_finished_files(known);
   std::vector<History> histories;
   for (const env::DirectoryEntry& entry : *entries) {
     if (!entry.name.starts_with(kHistoryPrefix)) {
@@ -167,9 +199,9 @@ Result<std::vector<History>> read_folder(env::Files& files, const std::string& f
     // The recorder may rename or delete a file after it was listed.
     constexpr int kAttempts = 5;
     History history = history_at(folder, *began);
-    auto read = read_history(files, history, open_files);
+    auto read = read_history(files, history, open_files, sizes);
     for (int i = 1; i < kAttempts && !read && read.error().code == ErrorCode::kNotFound; ++i) {
-      read = read_history(files, history, open_files);
+      read = read_history(files, history, open_files, sizes);
     }
     if (!read && !entry.directory) {
       continue;

@@ -42,20 +42,22 @@ struct History {
   std::vector<ChangesFile> changes = {};
   std::vector<Interval> intervals = {};
   std::vector<ChangesFile> unreachable = {};  // a file before them is missing
-
-  [[nodiscard]] std::int64_t highest_revision() const;
+  std::int64_t highest_revision = 0;          // of all files
 };
 
 // Returns a history without files.
 History history_at(const std::string& folder, Time began);
-// Sorts the files of the history, and computes `intervals` and `unreachable`.
+// Sorts the files of the history, and computes its other fields.
 void find_intervals(History& history);
+// Adds a file to the history. This takes constant time if the file continues it.
+void add_file(History& history, const ChangesFile& file);
 
 enum class OpenFiles : std::uint8_t { kRead, kIgnored };
 // Returns the histories, the oldest first. Ignores files with other names. A recorder may be
-// running.
+// running. The finished files in `known` are not opened again.
 Result<std::vector<History>> read_folder(env::Files& files, const std::string& folder,
-                                         OpenFiles open_files = OpenFiles::kRead);
+                                         OpenFiles open_files = OpenFiles::kRead,
+                                         const std::vector<History>& known = {});
 
 // Returns the paths that neither a moment from `cutoff` on nor the history's last state needs. If
 // they are deleted in this order, a crash leaves no gap.

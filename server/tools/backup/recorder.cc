@@ -38,10 +38,15 @@ bool has_many_changes(const Interval& interval) {
   constexpr std::uint64_t kMinBytes = std::uint64_t{256} << 20U;
   const SnapshotFile& snapshot = interval.snapshots.back();
   std::uint64_t bytes = 0;
-  for (const ChangesFile& file : interval.changes) {
-    bytes += file.last > snapshot.revision ? file.bytes : 0;
+  for (auto file = interval.changes.rbegin();
+       file != interval.changes.rend() && file->last > snapshot.revision; ++file) {
+    bytes += file->bytes;
   }
   return bytes > std::max(4 * snapshot.bytes, kMinBytes);
+}
+
+History without_files(const History& history) {
+  return {history.name, history.path, history.began};
 }
 
 void log_gap(server::Logger& log, std::int64_t after, std::int64_t before,
@@ -56,7 +61,7 @@ void log_gap(server::Logger& log, std::int64_t after, std::int64_t before,
 struct Recorder::Session {
   Connection& connection;
   Watch& watch;
-  const History history;
+  const History history;  // without its files
   const std::uint64_t cluster_id;
   std::unique_ptr<ChangeLog> changes;
   std::int64_t copied_until = 0;  // a snapshot has supplied the changes up to this revision
@@ -113,8 +118,10 @@ void Recorder::run() {
     const Result<void> followed = recovered.and_then([&] { return follow(endpoint); });
     // The open file is finished at once, so that a copy of the folder gets the last changes of a
     // lost cluster.
-    if (std::exchange(has_written_, false) || !recovered || env_.now() >= next_expiry_) {
+    if (std::exchange(has_written_, false) || !recovered) {
       recovered = recover_folder();
+    } else if (env_.now() >= next_expiry_) {
+      recovered = expire_files();
     }
     if (!followed && !is_stopping_) {
       if (reported_errors_.insert(endpoint + followed.error().message).second) {
@@ -142,7 +149,7 @@ Result<void> Recorder::follow(const std::string& endpoint) {
   QUORATE_RETURN_IF_ERROR(probe);
   has_answered_ = true;
   const History* history = current_history();
-  const std::int64_t recorded = history == nullptr ? 0 : history->highest_revision();
+  const std::int64_t recorded = history == nullptr ? 0 : history->highest_revision;
   if (history != nullptr && unwatchable_revision_ != recorded + 1 &&
       (probe->revision - recorded <= kMaxEtcdBacklog || !connection->is_etcd())) {
     const auto watch = start_watch(*connection, recorded);
@@ -151,7 +158,7 @@ Result<void> Recorder::follow(const std::string& endpoint) {
     const auto continuity = compare(*connection, sample);
     QUORATE_RETURN_IF_ERROR(continuity);
     if (continuity->verdict == Verdict::kContinues) {
-      Session session{*connection, **watch, *history, sample.cluster_id(),
+      Session session{*connection, **watch, without_files(*history), sample.cluster_id(),
                       std::make_unique<ChangeLog>(env_.files(), *history, sample)};
       return record(session);
     }
@@ -172,7 +179,7 @@ Result<void> Recorder::follow_from_snapshot(Connection& connection, std::int64_t
   QUORATE_RETURN_IF_ERROR(continuity);
   std::optional<Reached> recorded;
   if (continuity->verdict != Verdict::kReplaced) {
-    recorded = {current_history()->highest_revision(), status_.complete_until};
+    recorded = {current_history()->highest_revision, status_.complete_until};
   } else if (current_history() == nullptr) {
     // The mistake may have happened already, so the backup begins with the cluster's oldest state.
     recorded = {0, kUnknownTime};
@@ -194,7 +201,7 @@ Result<void> Recorder::follow_from_snapshot(Connection& connection, std::int64_t
   if (!continues) {
     sample = snapshot->header.sample();
   }
-  Session session{connection, **watch, *history, sample.cluster_id(),
+  Session session{connection, **watch, without_files(*history), sample.cluster_id(),
                   std::make_unique<ChangeLog>(env_.files(), *history, sample)};
   has_written_ = true;
   QUORATE_RETURN_IF_ERROR(use_snapshot(session, std::move(*snapshot)));
@@ -236,7 +243,7 @@ Result<History> Recorder::begin_interval(TakenSnapshot& snapshot, const Continui
   const History* history = current_history();
   std::string reason = continuity.reason;
   if (continuity.verdict == Verdict::kUnknown) {
-    const std::int64_t recorded = history->highest_revision();
+    const std::int64_t recorded = history->highest_revision;
     const recordingpb::Sample& sample = snapshot.header.sample();
     const bool has_same_id =
         !last_snapshot_ || last_snapshot_->sample().cluster_id() == sample.cluster_id();
@@ -455,7 +462,13 @@ Result<void> Recorder::finish_file(Session& session) {
   session.finish_file_at = Instant::max();
   auto finished = session.changes->finish_file();
   session.is_writable = finished.has_value();
-  return finished;
+  QUORATE_RETURN_IF_ERROR(finished);
+  const auto history = std::ranges::find(histories_, session.history.name, &History::name);
+  if (*finished && history != histories_.end()) {
+    add_file(*history, **finished);
+    status_.folder_bytes += (*finished)->bytes;
+  }
+  return {};
 }
 
 // ---- Snapshots
@@ -492,7 +505,7 @@ bool Recorder::lacks_snapshot(const ClusterStatus& cluster) const {
     return true;
   }
   const Interval& interval = history->intervals.back();
-  const bool lacks_a_file = interval.last_revision < history->highest_revision();
+  const bool lacks_a_file = interval.last_revision < history->highest_revision;
   const bool has_other_users = cluster.auth_enabled != last_snapshot_->auth_enabled() ||
                                cluster.auth_revision != last_snapshot_->auth_revision();
   const auto age = std::chrono::abs(now_rounded_up(env_) - time_of(last_snapshot_->time()));
@@ -590,6 +603,7 @@ Result<void> Recorder::publish(TakenSnapshot& snapshot, const History& history) 
   log_.info("saved a snapshot", {{"file", path},
                                  {"revision", snapshot.header.sample().revision()},
                                  {"bytes", file->bytes()}});
+  QUORATE_RETURN_IF_ERROR(read_finished_files());
   return expire_files();
 }
 
@@ -602,7 +616,7 @@ Result<void> Recorder::recover_folder() {
     QUORATE_RETURN_IF_ERROR(lock_folder());
   }
   QUORATE_RETURN_IF_ERROR(remove_unfinished_snapshot(files, options_.folder));
-  const auto histories = read_folder(files, options_.folder);
+  auto histories = read_folder(files, options_.folder, OpenFiles::kRead, histories_);
   QUORATE_RETURN_IF_ERROR(histories);
   for (const History& history : *histories) {
     for (const ChangesFile& file : history.changes) {
@@ -615,12 +629,20 @@ Result<void> Recorder::recover_folder() {
       }
     }
   }
+  histories_ = std::move(*histories);  // for the sizes of the files
+  QUORATE_RETURN_IF_ERROR(read_finished_files());
   return expire_files();
 }
 
+// The recorder knows what it has written, so it lists the folder again only if files are deleted.
 Result<void> Recorder::expire_files() {
   next_expiry_ = env_.now() + std::min<Duration>(options_.file_interval, 1min);
-  QUORATE_RETURN_IF_ERROR(read_finished_files());
+  const auto was_deleted = [this](const History& history) {
+    return !history.snapshots.empty() && !env_.files().exists(history.snapshots.back().path);
+  };
+  if (std::ranges::any_of(histories_, was_deleted)) {
+    QUORATE_RETURN_IF_ERROR(read_finished_files());
+  }
   const Time cutoff = std::chrono::floor<Time::duration>(env_.wall_clock() - options_.retention);
   std::size_t count = 0;
   for (const History& history : histories_) {
@@ -637,7 +659,7 @@ Result<void> Recorder::expire_files() {
 }
 
 Result<void> Recorder::read_finished_files() {
-  auto histories = read_folder(env_.files(), options_.folder, OpenFiles::kIgnored);
+  auto histories = read_folder(env_.files(), options_.folder, OpenFiles::kIgnored, histories_);
   QUORATE_RETURN_IF_ERROR(histories);
   histories_ = std::move(*histories);
   last_snapshot_.reset();

@@ -76,7 +76,7 @@ class Recorder {
   Result<void> write_changes(Session& session);
   Result<void> probe(Session& session);
   Result<void> finish_file_if_due(Session& session);
-  static Result<void> finish_file(Session& session);
+  Result<void> finish_file(Session& session);
 
   // ---- Snapshots
   Result<void> advance_snapshot(Session& session);

@@ -16,7 +16,7 @@ std::int64_t raised_revision(const std::vector<History>& histories) {
   constexpr std::int64_t kStep = 1'000'000'000;
   std::int64_t highest = 0;
   for (const History& history : histories) {
-    highest = std::max(highest, history.highest_revision());
+    highest = std::max(highest, history.highest_revision);
   }
   if (highest > server::kHighestRevision / 2) {
     throw ctl::CommandError{

@@ -295,6 +295,21 @@ TEST(Recording, ASnapshotFromAClockThatWasWrongDeletesNothingAndIsNotTakenForAnO
   EXPECT_EQ(history.intervals.at(0).snapshot_for({.time = arrival_of(150)}).path, "a");
 }
 
+TEST(Recording, AddingFilesGivesTheSameHistoryAsReadingTheFolder) {
+  RecordedCluster cluster{1};
+  History history = cluster.read();
+  cluster.record(30);
+  const History read = cluster.read();
+  for (const ChangesFile& file : read.changes) {
+    add_file(history, file);
+  }
+  ASSERT_EQ(history.intervals.size(), 1U);
+  EXPECT_EQ(history.highest_revision, read.highest_revision);
+  EXPECT_EQ(history.intervals[0].last_revision, read.intervals[0].last_revision);
+  EXPECT_EQ(history.intervals[0].to, read.intervals[0].to);
+  EXPECT_EQ(history.intervals[0].changes.size(), read.intervals[0].changes.size());
+}
+
 TEST(Recording, AWatchThatSkipsARevisionIsRefused) {
   mvccpb::Event event;
   event.set_type(mvccpb::Event::DELETE);
