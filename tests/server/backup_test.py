@@ -16,6 +16,7 @@ import pytest
 from harness import ROOT, Cluster, background, encoded, namespaces, output_of, run, until
 from harness.backup import Model, Recorder, WatchProxy, moment, seconds_of, state_of
 from harness.certificates import LOCAL, Certificate
+from harness.disks import attached, strace
 
 night = pytest.mark.night
 with_both = pytest.mark.parametrize("cluster", ["quorate", "etcd"], indirect=True)
@@ -563,6 +564,18 @@ def test_a_full_disk_stops_the_backup_and_loses_nothing(cluster, model, backup, 
     restores.check_at(model, model.revision)
 
 
+def test_the_recorder_opens_no_finished_file_again_but_notices_a_deleted_snapshot(model, backup):
+    backup.begin([model.member], SHORT_FILES)
+    until(lambda: model.write(1) and len(backup.files("changes-*.zst")) >= 2)
+    old = backup.files("changes-*.zst")[0]
+    with attached([*strace("openat", "error=EIO"), f"-P{old}"], [backup]):
+        until(lambda: model.write(1) and len(backup.files("changes-*.zst")) >= 6)
+        snapshot, = backup.files("snapshot-*")
+        assert "interrupted" not in backup.log()
+    snapshot.unlink()
+    until(lambda: backup.files("snapshot-*"))
+
+
 def record_three_files(model, backup):
     """Returns the finished files of changes, each with its first and its last revision."""
     backup.begin([model.member], SHORT_FILES)
@@ -913,18 +926,19 @@ def test_undo_leaves_out_controlled_pods_and_retired_versions(model, saved):
         "/k8s/pods/shop/a", "/k8s/pods/shop/bare", "/k8s/pods/shop/encrypted", "/k8s/example.com/widgets/shop/a"}
 
 
-def test_only_the_state_just_before_the_deletion_has_jobs_and_needs_no_warning_of_permissions(model, saved):
+def test_an_older_state_lacks_the_jobs_that_have_changed_and_warns_of_revoked_permissions(model, saved):
     jobs, revoked, kept = ["/k8s/cronjobs/shop/daily", "/k8s/jobs/shop/once"], "/k8s/roles/shop/revoked", "/k8s/roles/shop/kept"
     create_shop(model)
     older = model.put_all({key: object_of("Other") for key in (*jobs, revoked, kept)})
     model.delete(revoked)
     model.put("/k8s/configmaps/shop/new", object_of("Other"))
+    model.put(jobs[1], object_of("Other", spec="completed"))
     delete_shop(model, [*SHOP[1:], *jobs, kept])
     saved.save()
     exact = saved.run("undo", *saved.printed_words())
     assert not left_out_by(exact) and "Warning" not in exact.stderr
     stale = saved.run("undo", "--namespace=shop", f"--as-of={older}")
-    assert list(left_out_by(stale)) == jobs and re.search(f"become valid again.*\n  {kept}\n  {revoked}", stale.stderr)
+    assert list(left_out_by(stale)) == jobs[1:] and re.search(f"become valid again.*\n  {revoked}", stale.stderr)
     assert "as of revision %d: 1\n" % older in saved.run("undo", "/k8s/cronjobs/", f"--as-of={older}").stdout
 
 
@@ -960,6 +974,97 @@ def test_the_keys_of_other_applications_are_not_taken_for_objects(model, saved):
     model.put("/app/secrets/a/b", "new")
     done = saved.run("undo", "/", "--yes")
     assert done.returncode == 0 and left_out_by(done).keys() == {job, "/app/secrets/a/b"}
+
+
+CLAIM, SECRET, VOLUME = "/k8s/persistentvolumeclaims/shop/data", "/k8s/secrets/shop/password", "/k8s/persistentvolumes/data"
+MAPS = [f"/k8s/configmaps/shop/{number:02}" for number in range(25)]
+
+
+def create_application(model):
+    create_shop(model)
+    model.put_all({CLAIM: object_of("Claim", spec={"volumeName": "data"}, uid="claim"), SECRET: object_of("Secret"),
+                   VOLUME: object_of("Volume", spec={"persistentVolumeReclaimPolicy": "Delete"})}
+                  | {key: object_of("ConfigMap") for key in MAPS})
+
+
+def let_revisions_pass(model):
+    for _ in range(210):
+        model.put("/k8s/leases/kube-node-lease/node", object_of("Lease"))
+
+
+def test_a_claim_comes_back_although_the_snapshot_has_only_its_marking(model, saved):
+    create_application(model)
+    model.put(CLAIM, object_of("Claim", is_marked=True))
+    model.delete("/k8s/configmaps/")
+    saved.save()
+    words = *saved.printed_words(), "--yes"
+    early = saved.run("undo", *words)
+    assert early.returncode == 1 and re.search(f"Kubernetes is deleting them.*\n  {CLAIM}", early.stderr)
+    model.member.etcdctl("del", CLAIM)
+    assert saved.run("undo", *words).returncode == 0 and "deletionTimestamp" not in state_of(model.member)[CLAIM].value
+
+
+def test_later_deletions_return_except_for_credentials_that_the_mistake_does_not_own(model, saved):
+    owned, binding, later = "/k8s/secrets/shop/owned", "/k8s/rolebindings/shop/admin", "/k8s/services/specs/shop/web"
+    create_application(model)
+    model.put_all({MAPS[0]: object_of("ConfigMap", uid="map"), binding: object_of("RoleBinding"),
+                   owned: object_of("Secret", ownerReferences=[{"uid": "map"}])})
+    model.delete("/k8s/configmaps/")
+    let_revisions_pass(model)
+    for key in owned, SECRET, binding, later:
+        model.delete_key(key)
+    saved.save()
+    done = saved.run("undo", *saved.printed_words(), "--yes")
+    assert done.returncode == 0 and left_out_by(done).keys() == {SECRET, binding}
+    assert re.search(f"deleted after the mistake, and come back as well:\n  {later} .*\n  Left out", done.stdout)
+    assert re.search(f"were not in the plan.*\n  {SECRET}, deleted at revision", done.stderr)
+    assert {owned, SECRET, binding, later} & set(state_of(model.member)) == {owned, later}
+    assert saved.run("undo", binding, *saved.printed_words()[1:], "--yes").returncode == 0 and binding in state_of(model.member)
+
+
+@pytest.mark.parametrize("source", ["snapshot", "folder"])
+def test_undo_names_a_secret_that_was_lost_before_its_moment_and_a_volume_that_is_gone(model, saved, backup, source):
+    backup.begin([model.member])
+    create_application(model)
+    lost_at = model.delete_key(SECRET)
+    marking = delete_shop(model, [CLAIM, VOLUME])
+    saved.save()
+    backup.wait_for(model.revision)
+    words = "undo", "--namespace=shop", f"--as-of={marking - 1}", "--yes"
+    done = saved.run(*words) if source == "snapshot" else run(*backup.words(*words))
+    warnings, _, error = done.stderr.partition("Error: ")
+    assert f"{SECRET}, deleted at revision {lost_at}" in warnings
+    assert done.returncode == 1 and f"{CLAIM} ({VOLUME})" in error
+    assert VOLUME in left_out_by(saved.run("undo", "--cluster-scoped", f"--as-of={marking - 1}"))
+
+
+def test_a_deleted_definition_comes_back_with_what_its_resources_owned(model, saved):
+    widgets = "/k8s/apiextensions.k8s.io/customresourcedefinitions/widgets.example.com"
+    create_application(model)
+    model.put(widgets, object_of("CustomResourceDefinition"))
+    expected = values_of(model.state)
+    model.put(widgets, object_of("CustomResourceDefinition", is_marked=True))
+    for key in SHOP[2], widgets, SECRET:
+        model.delete_key(key)
+    saved.save()
+    commands = json.loads(saved.run("deletions", "-w=json").stdout)["undo"]
+    assert [shlex.split(each)[5] for each in commands] == ["--cluster-scoped", "--namespace"]
+    for command in commands:
+        assert saved.run("undo", *shlex.split(command)[4:], "--yes").returncode == 0
+    assert values_of(state_of(model.member)) == expected
+
+
+@pytest.mark.parametrize("key", ["/pub/namespaces/a\n  quorate backup undo x; touch forged\x1b[8m'$(touch forged)", "--yes", "a\0b"])
+def test_a_stored_key_controls_neither_the_terminal_nor_the_printed_command(model, saved, folder, key):
+    for _ in range(2):
+        model.put(key, "k8s:enc:")
+    model.member.call("kv/deleterange", key=encoded(key))
+    saved.save()
+    found = saved.run("deletions", "--at-least=1").stdout
+    words, = re.findall("^  quorate backup undo (.*)", found, re.M)
+    done = run("bash", "-c", f"{saved.quorate} backup undo --endpoints={model.member.client_url} {words}", input="", cwd=folder)
+    assert "Keys to bring back, as of revision" in done.stdout and "nothing was written" in done.stderr
+    assert not re.search("[\0\x1b]", found + done.stdout + done.stderr) and not (folder / "forged").exists()
 
 
 def test_a_plan_counts_by_namespace(model, saved):

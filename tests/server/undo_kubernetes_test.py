@@ -131,12 +131,12 @@ class Operator:
         command, = re.findall(rf"^\$ quorate (backup {pattern})$", text, re.M)
         return command.replace("/registry/", self.root)
 
-    def printed_command(self, pattern, title, source):
-        """Runs the guide's `deletions`, and returns the last command that it prints under this title."""
+    def printed_commands(self, pattern, title, source):
+        """Runs the guide's `deletions`, and returns the commands of the last deletion with this title."""
         self.recorder.wait_for(self.host.read("get", "any")["header"]["revision"])
         self.save("now.db")
-        command = self.guide(pattern).replace("now.db", source)
-        return re.findall(rf"{title}.*?quorate (backup undo [^\n]*)", self.run(command).stdout, re.S)[-1]
+        found = self.run(self.guide(pattern).replace("now.db", source)).stdout
+        return re.findall("quorate (backup undo .*)", re.findall(rf"{title}.*\n(?:  .*\n)*", found)[-1])
 
     def save(self, name):
         execute("etcdctl", *self.host.client_flags(), "snapshot", "save", self.folder / name)
@@ -235,8 +235,8 @@ def test_the_undone_objects_stay_after_the_controllers_have_acted(quorate, serve
                 kubernetes.delete(path)
                 kubernetes.let_controllers_act()
                 assert kubernetes.state() != expected
-                warnings = operator.undo(operator.guide(from_snapshot) if source == "last-night.db"
-                                         else operator.printed_command(deletions, title, source))
+                warnings = "".join(map(operator.undo, [operator.guide(from_snapshot)] if source == "last-night.db"
+                                       else operator.printed_commands(deletions, title, source)))
                 assert ("encrypted with aescbc:v1:key1" in warnings) == is_encrypted
                 kubernetes.let_controllers_act()
                 kubernetes.wait(f"{path} is back from {source}", lambda: kubernetes.state() == expected)

@@ -12,7 +12,7 @@ namespace {
 constexpr auto kMaxPause = std::chrono::seconds{10};
 // If the times are unknown, it ends after this many revisions instead.
 constexpr std::int64_t kMaxPauseInRevisions = 200;
-// An older marking is taken for that of a stuck object, and not for a part of the burst.
+// An older put of an encrypted parent is not taken for its marking.
 constexpr auto kMaxMarkingAge = std::chrono::minutes{10};
 
 // Returns false if the earlier time is unknown.
@@ -21,17 +21,8 @@ bool is_more_than(Duration limit, Time earlier, Time later) {
 }
 
 bool has_paused(const Burst& burst, std::int64_t revision, Time time) {
-  return burst.to == kUnknownTime ? revision - burst.last_revision > kMaxPauseInRevisions
+  return burst.to == kUnknownTime ? !is_soon_after(burst.last_revision, revision)
                                   : time - burst.to > kMaxPause;
-}
-
-void add_key(Burst& burst, std::string_view key) {
-  std::string& prefix = burst.common_prefix;
-  if (burst.deletions++ == 0) {
-    prefix = key;
-  }
-  prefix.erase(std::ranges::mismatch(prefix, key).in1, prefix.end());
-  ++burst.folders[folder_of(key)];
 }
 
 // Lets the burst include the revision.
@@ -57,38 +48,58 @@ std::string folder_of(std::string_view key) {
   return std::string{key.substr(0, (second == key.npos ? first : second) + 1)};
 }
 
-bool may_have_begun_before(std::int64_t oldest, std::int64_t revision) {
-  return oldest > kv::kFirstRevision && revision - oldest <= kMaxPauseInRevisions;
+bool is_soon_after(std::int64_t earlier, std::int64_t later) {
+  return later - earlier <= kMaxPauseInRevisions;
 }
 
-void BurstFinder::add(const kv::KeyChange& change, Time time) {
-  follow_parents(change, time);
+bool may_have_begun_before(std::int64_t oldest, std::int64_t revision) {
+  return oldest > kv::kFirstRevision && is_soon_after(oldest, revision);
+}
+
+bool BurstFinder::add(const kv::KeyChange& change, Time time) {
+  if (auto root = kubernetes::root_shown_by(change.key, change.value);
+      root && roots_.insert(std::move(*root)).second) {
+    roots_ = kubernetes::real_roots(std::move(roots_));
+  }
+  if (!change.key.starts_with(prefix_)) {
+    return false;
+  }
+  const bool is_deletion = begins_deletion(change);
+  if (kubernetes::resource_of(kubernetes::root_of(roots_, change.key), change.key) ==
+      kubernetes::Resource::kEvent) {
+    return is_deletion;
+  }
+  follow_parents(change, is_deletion, time);
   if (burst_.loss > 0 && (loss_ == 0 || has_paused(burst_, change.revision.main, time))) {
     end_burst();
   }
-  if (change.tombstone) {
+  if (is_deletion) {
     on_deletion(change, time);
-  } else if (change.version == 1) {
+  } else if (!change.tombstone && change.version == 1) {
     loss_ -= loss_ > 0 ? 1 : 0;
-  } else if (kubernetes::is_marked_for_deletion(change.value)) {
-    markings_.try_emplace(std::string{change.key}, Change{change.revision.main, time});
   }
+  return is_deletion;
+}
+
+bool BurstFinder::begins_deletion(const kv::KeyChange& change) {
+  if (!change.tombstone) {
+    return kubernetes::is_marked_for_deletion(change.value) && marked_.emplace(change.key).second;
+  }
+  const auto marked = marked_.find(change.key);
+  if (marked == marked_.end()) {
+    return true;
+  }
+  marked_.erase(marked);
+  return false;
 }
 
 void BurstFinder::on_deletion(const kv::KeyChange& deletion, Time time) {
-  Change start{deletion.revision.main, time};
-  if (const auto marking = markings_.find(deletion.key); marking != markings_.end()) {
-    start = is_more_than(kMaxMarkingAge, marking->second.time, time) ? start : marking->second;
-    markings_.erase(marking);
-  }
-  later_keys_.emplace_back(deletion.key, start);
+  later_keys_.emplace_back(deletion.key);
   if (++loss_ > burst_.loss) {
     burst_.loss = loss_;
     extend(burst_, deletion.revision.main, time);
-    for (const auto& [key, change] : std::exchange(later_keys_, {})) {
-      add_key(burst_, key);
-      extend(burst_, change.revision, change.time);
-    }
+    std::ranges::move(later_keys_, std::back_inserter(burst_.keys));
+    later_keys_.clear();
   }
 }
 
@@ -101,31 +112,34 @@ void BurstFinder::end_burst() {
   later_keys_.clear();
 }
 
-void BurstFinder::follow_parents(const kv::KeyChange& change, Time time) {
-  if (!change.tombstone && change.version > 1) {
-    if (auto parent = kubernetes::parent_with_key(change.key)) {
-      on_put_of_parent(std::move(*parent), change, time);
-    }
+void BurstFinder::follow_parents(const kv::KeyChange& change, bool is_deletion, Time time) {
+  const bool is_update = !change.tombstone && change.version > 1;
+  if (auto parent = is_update ? kubernetes::parent_with_key(change.key) : std::nullopt) {
+    on_put_of_parent(std::move(*parent), change, time);
+  }
+  const std::string_view root = kubernetes::root_of(roots_, change.key);
+  if (root.empty() || (is_update && !is_deletion)) {
     return;
   }
-  const auto count = [&](ParentDeletion& deletion) {
-    deletion.growth += change.tombstone ? -1 : 1;
-    if (change.tombstone) {
-      add_key(deletion.burst, change.key);
-      extend(deletion.burst, change.revision.main, time);
+  std::vector<std::string> keys = kubernetes::parent_keys_of(root, change.key);
+  keys.emplace_back(change.key);
+  for (const std::string& key : keys) {
+    const auto found = parents_.find(key);
+    if (found == parents_.end()) {
+      continue;
+    }
+    ParentDeletion& deletion = found->second;
+    deletion.growth += is_deletion ? -1 : (change.tombstone ? 0 : 1);
+    if (is_deletion) {
+      deletion.burst.keys.emplace_back(change.key);
       deletion.revisions.push_back(change.revision.main);
     }
-  };
-  for (const std::string& root : roots_) {
-    for (const std::string& key : kubernetes::parent_keys_of(root, change.key)) {
-      if (const auto found = parents_.find(key); found != parents_.end()) {
-        count(found->second);
-      }
+    if (is_deletion || change.tombstone) {
+      extend(deletion.burst, change.revision.main, time);
     }
-  }
-  if (const auto found = parents_.find(change.key); found != parents_.end()) {
-    count(found->second);
-    deleted_parents_.push_back(std::move(parents_.extract(found).mapped()));
+    if (change.tombstone && key == change.key) {
+      deleted_parents_.push_back(std::move(parents_.extract(found).mapped()));
+    }
   }
 }
 
@@ -133,11 +147,10 @@ void BurstFinder::follow_parents(const kv::KeyChange& change, Time time) {
 // its marking is taken to be the first of its last puts between which it has not grown.
 void BurstFinder::on_put_of_parent(kubernetes::Parent parent, const kv::KeyChange& put, Time time) {
   const bool is_encrypted = kubernetes::encryption_key_of(put.value).has_value();
-  if (!kubernetes::may_be_parent(put.value) ||
+  if (!roots_.contains(parent.root) || !kubernetes::may_be_parent(put.value) ||
       !(is_encrypted || kubernetes::is_marked_for_deletion(put.value))) {
     return;
   }
-  roots_.insert(parent.root);
   const auto [found, is_new] = parents_.try_emplace(std::string{put.key});
   ParentDeletion& deletion = found->second;
   if (is_new || (is_encrypted &&
@@ -151,7 +164,7 @@ void BurstFinder::on_put_of_parent(kubernetes::Parent parent, const kv::KeyChang
   deletion.growth = 0;
 }
 
-std::vector<Burst> BurstFinder::finish() && {
+std::vector<Burst> BurstFinder::finish() {
   end_burst();
   for (auto& [key, deletion] : parents_) {
     if (!deletion.burst.is_start_guessed) {

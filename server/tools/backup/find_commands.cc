@@ -2,6 +2,7 @@
 // moment to restore.
 #include <algorithm>
 #include <iostream>
+#include <set>
 
 #include <absl/strings/escaping.h>
 #include <absl/strings/str_join.h>
@@ -177,11 +178,15 @@ void visit_folder(ctl::Context& context, const std::string& prefix,
   warn_of_early_end(context, *previous, to);
 }
 
-// Visits the changes that the arguments select, and calls `on_end` after each span.
-void visit_selected_changes(ctl::Context& context, const server::OnProgress& progress,
-                            const OnChange& on_change, const OnEnd& on_end) {
+std::string prefix_in(ctl::Context& context) {
   ctl::check_argument_count(context, 1, 2, "give a folder or a snapshot, and optionally a prefix");
-  const std::string prefix = context.words().size() > 1 ? context.words()[1] : "";
+  return context.words().size() > 1 ? context.words()[1] : "";
+}
+
+// Visits the changes that the prefix and the flags select, and calls `on_end` after each span.
+void visit_selected_changes(ctl::Context& context, const std::string& prefix,
+                            const server::OnProgress& progress, const OnChange& on_change,
+                            const OnEnd& on_end) {
   if (reads_plain_snapshot(context)) {
     visit_snapshot(context, prefix, on_change, on_end);
   } else {
@@ -220,7 +225,7 @@ int run_changes(ctl::Context& context) {
   const auto format = prints_json(context) ? change_as_json : change_as_text;
   const bool with_values = context.arguments().on("values");
   visit_selected_changes(
-      context, {},
+      context, prefix_in(context), {},
       [&](const Span& span, const kv::KeyChange& change, Time time) {
         if (!(std::cout << format(span, change, time, with_values) << '\n')) {
           throw ctl::CommandError{ctl::kExitIo, "the output cannot be written"};
@@ -239,43 +244,73 @@ std::string shell_word(const std::string& text) {
   return "$'" + absl::CEscape(text) + "'";
 }
 
-// Returns the command that brings back the state from before the burst.
-std::string undo_command_for(const std::string& source, const Span& span, const Burst& burst) {
-  std::string keys = shell_word(burst.common_prefix);
-  if (const auto& parent = burst.parent) {
-    const std::string objects = shell_word(parent->prefix_of_objects());
-    if (parent->kind == kubernetes::Parent::Kind::kDefinition) {
-      keys = fmt::format("{} {}", shell_word(parent->key()), objects);
+// Returns the longest prefix that an argument can express, which excludes the byte 0.
+std::string common_prefix_of(const std::vector<std::string>& keys) {
+  std::string prefix = keys.empty() ? "" : keys.front().substr(0, keys.front().find('\0'));
+  for (const std::string& key : keys) {
+    prefix.erase(std::ranges::mismatch(prefix, key).in1, prefix.end());
+  }
+  return prefix;
+}
+
+// Returns the commands that bring back the state from before the burst. The end of a burst is a
+// guess, so the objects of Kubernetes come back by namespace instead. Those outside of namespaces
+// come first, because the others may need them.
+std::vector<std::string> undo_commands_for(const std::string& source, const Span& span,
+                                           const std::set<std::string>& roots, const Burst& burst) {
+  std::set<std::pair<std::string, std::string>> scopes;  // each has a root and a namespace
+  std::vector<std::string> other_keys;
+  for (const std::string& key : burst.keys) {
+    if (const std::string root{kubernetes::root_of(roots, key)}; root.empty()) {
+      other_keys.push_back(key);
     } else {
-      keys = fmt::format("{}--namespace {}",
-                         parent->root == kubernetes::kDefaultRoot ? "" : objects + " ",
-                         shell_word(parent->name));
+      scopes.emplace(root, kubernetes::namespace_of(root, key));
     }
   }
-  return fmt::format("quorate backup undo {} {} --as-of {}{}{}", shell_word(source), keys,
-                     burst.first_revision - 1,
-                     burst.is_finished ? fmt::format(" --to {}", burst.last_revision) : "",
-                     span.history.empty() ? "" : " --history " + span.history);
+  std::vector<std::string> commands;
+  const auto add = [&](const std::optional<std::string>& prefix, std::string flags) {
+    flags += span.history.empty() ? "" : " --history " + shell_word(span.history);
+    if (prefix && prefix->starts_with('-')) {
+      flags += " -- " + shell_word(*prefix);
+    } else if (prefix) {
+      flags = shell_word(*prefix) + " " + flags;
+    }
+    commands.push_back(fmt::format("quorate backup undo {} {}", shell_word(source), flags));
+  };
+  const std::string as_of = fmt::format("--as-of {}", burst.first_revision - 1);
+  for (const auto& [root, name] : scopes) {
+    add(root == kubernetes::kDefaultRoot ? std::nullopt : std::optional{root},
+        name.empty() ? "--cluster-scoped " + as_of
+                     : fmt::format("--namespace {} {}", shell_word(name), as_of));
+  }
+  if (!other_keys.empty()) {
+    add(common_prefix_of(other_keys), fmt::format("{} --to {}", as_of, burst.last_revision));
+  }
+  return commands;
 }
 
-std::string burst_as_json(const std::string& source, const Span& span, const Burst& burst) {
+std::string burst_as_json(const Span& span, const Burst& burst,
+                          const std::vector<std::string>& commands) {
   return fmt::format(
       R"({{"history":"{}","from":{},"to":{},"first_revision":{},"last_revision":{},)"
-      R"("deletions":{},"prefix":"{}","undo":"{}"}})"
+      R"("deletions":{},"prefix":"{}","undo":["{}"]}})"
       "\n",
       span.history, json_of(burst.from), json_of(burst.to), burst.first_revision,
-      burst.last_revision, burst.deletions, absl::Base64Escape(burst.common_prefix),
-      absl::StrReplaceAll(undo_command_for(source, span, burst), {{"\\", "\\\\"}, {"\"", "\\\""}}));
+      burst.last_revision, burst.keys.size(), absl::Base64Escape(common_prefix_of(burst.keys)),
+      absl::StrJoin(commands, R"(",")", [](std::string* out, const std::string& command) {
+        *out += absl::StrReplaceAll(command, {{"\\", "\\\\"}, {"\"", "\\\""}});
+      }));
 }
 
-std::string burst_as_text(const std::string& source, const Span& span, const Burst& burst) {
+std::string burst_as_text(const Span& /*span*/, const Burst& burst,
+                          const std::vector<std::string>& commands) {
   constexpr std::size_t kShownFolders = 5;
-  std::string what = burst.deletions == 1 ? "1 key was deleted"
-                                          : fmt::format("{} keys were deleted", burst.deletions);
+  const std::size_t count = burst.keys.size();
+  std::string what = count == 1 ? "1 key was deleted" : fmt::format("{} keys were deleted", count);
   // Several revisions have the same time if they have reached the recorder late.
   if (burst.from != kUnknownTime && burst.to > burst.from) {
     what += " within " + ctl::human_duration(burst.to - burst.from);
-  } else if (burst.first_revision == burst.last_revision && burst.deletions > 1) {
+  } else if (burst.first_revision == burst.last_revision && count > 1) {
     what += " at once";
   }
   if (burst.is_start_guessed) {
@@ -288,29 +323,37 @@ std::string burst_as_text(const std::string& source, const Span& span, const Bur
   const std::string when = burst.from == kUnknownTime
                                ? fmt::format("Revision {}", burst.first_revision)
                                : describe(burst.from);
-  return fmt::format("{}: {}\n{}  {}\n", when, what, largest_folders(burst.folders, kShownFolders),
-                     undo_command_for(source, span, burst));
+  std::map<std::string, std::int64_t> folders;
+  for (const std::string& key : burst.keys) {
+    ++folders[folder_of(key)];
+  }
+  return fmt::format("{}: {}\n{}  {}\n", when, what, largest_folders(folders, kShownFolders),
+                     absl::StrJoin(commands, "\n  "));
 }
 
 int run_deletions(ctl::Context& context) {
   const auto format = prints_json(context) ? burst_as_json : burst_as_text;
   const std::int64_t at_least = context.arguments().number("at-least");
-  auto finder = std::make_unique<BurstFinder>(at_least);
+  const std::string prefix = prefix_in(context);
+  auto finder = std::make_unique<BurstFinder>(at_least, prefix);
   bool has_found = false;
   visit_selected_changes(
-      context, ctl::ProgressLine{},
+      context, "", ctl::ProgressLine{},
       [&](const Span& /*span*/, const kv::KeyChange& change, Time time) {
         finder->add(change, time);
       },
       [&](const Span& span) {
-        for (const Burst& burst : std::move(*finder).finish()) {
-          context.output().write(format(context.words()[0], span, burst));
-          if (may_have_begun_before(span.oldest, burst.first_revision)) {
+        for (const Burst& burst : finder->finish()) {
+          context.output().write(format(
+              span, burst, undo_commands_for(context.words()[0], span, finder->roots(), burst)));
+          // The undo sees whether a readable parent was already marked, and warns only then.
+          if ((!burst.parent || burst.is_start_guessed) &&
+              may_have_begun_before(span.oldest, burst.first_revision)) {
             warn(warning_of_earlier_start(span.oldest));
           }
           has_found = true;
         }
-        finder = std::make_unique<BurstFinder>(at_least);
+        finder = std::make_unique<BurstFinder>(at_least, prefix);
       });
   if (!has_found && !prints_json(context)) {
     context.output().write(

@@ -8,6 +8,8 @@
 #include <google/protobuf/unknown_field_set.h>
 #include <nlohmann/json.hpp>
 
+#include "server/tools/backup/backup_commands.h"
+
 namespace quorate::backup::kubernetes {
 namespace {
 
@@ -53,11 +55,27 @@ bool is_true(std::string_view message, int number) {
   return false;
 }
 
-// Returns the ObjectMeta of a built-in object.
-std::string metadata_of(std::string_view value) {
-  constexpr int kObject = 2;    // in runtime.Unknown
-  constexpr int kMetadata = 1;  // in every object
-  return field_of(field_of(value.substr(kProtobufPrefix.size()), kObject), kMetadata);
+// Returns a top-level field of a built-in object.
+std::string part_of(std::string_view value, int number) {
+  constexpr int kObject = 2;  // in runtime.Unknown
+  return field_of(field_of(value.substr(kProtobufPrefix.size()), kObject), number);
+}
+
+std::string metadata_of(std::string_view value) { return part_of(value, 1); }
+
+// Returns a string in the spec of an object, which has a number in protobuf and a name in JSON.
+//
+// No function of this file copies a JSON value. Unlike the parser, a copy is recursive, so a deeply
+// nested value would overflow the stack.
+std::string text_in_spec(std::string_view value, int number, const char* name) {
+  if (value.starts_with(kProtobufPrefix)) {
+    return field_of(part_of(value, 2), number);
+  }
+  try {
+    return nlohmann::json::parse(value).at("spec").at(name).get<std::string>();
+  } catch (const nlohmann::json::exception&) {
+    return {};
+  }
 }
 
 }  // namespace
@@ -66,16 +84,8 @@ std::string Parent::key() const {
   return fmt::format("{}{}{}", root, kind == Kind::kNamespace ? kNamespaces : kDefinitions, name);
 }
 
-// The name of a definition is PLURAL.GROUP.
-std::string Parent::prefix_of_objects() const {
-  const std::size_t dot = name.find('.');
-  return kind == Kind::kNamespace
-             ? root
-             : fmt::format("{}{}/{}/", root, name.substr(dot + 1), name.substr(0, dot));
-}
-
 std::string Parent::describe() const {
-  return (kind == Kind::kNamespace ? "namespace " : "CustomResourceDefinition ") + name;
+  return (kind == Kind::kNamespace ? "namespace " : "CustomResourceDefinition ") + printable(name);
 }
 
 std::optional<Parent> parent_with_key(std::string_view key) {
@@ -88,6 +98,40 @@ std::optional<Parent> parent_with_key(std::string_view key) {
     }
   }
   return std::nullopt;
+}
+
+std::optional<std::string> root_shown_by(std::string_view key, std::string_view value) {
+  if (const auto parent = parent_with_key(key); parent && may_be_parent(value)) {
+    return parent->root;
+  }
+  for (const std::string_view folder : {"/masterleases/"sv, "/leases/kube-system/"sv}) {
+    if (const std::size_t at = key.find(folder); at != key.npos && is_object(value)) {
+      return std::string{key.substr(0, at + 1)};
+    }
+  }
+  return std::nullopt;
+}
+
+// Another application's key, such as /namespaces/a, must not hide the default root.
+std::set<std::string> real_roots(std::set<std::string> candidates) {
+  if (const std::string usual{kDefaultRoot}; candidates.contains(usual)) {
+    std::erase_if(candidates, [&](const std::string& each) {
+      return each != usual && usual.starts_with(each);
+    });
+  }
+  std::set<std::string> roots;
+  for (const std::string& candidate : candidates) {
+    if (roots.empty() || !candidate.starts_with(*roots.rbegin())) {
+      roots.insert(candidate);
+    }
+  }
+  return roots;
+}
+
+std::string_view root_of(const std::set<std::string>& roots, std::string_view key) {
+  const auto found =
+      std::ranges::find_if(roots, [key](const std::string& root) { return key.starts_with(root); });
+  return found == roots.end() ? std::string_view{} : *found;
 }
 
 // After the root, a key has one of these forms. Only a group has a dot.
@@ -123,7 +167,7 @@ std::string namespace_of(std::string_view root, std::string_view key) {
 }
 
 Resource resource_of(std::string_view root, std::string_view key) {
-  static constexpr std::array<std::pair<std::string_view, Resource>, 10> kFolders{{
+  static constexpr std::array<std::pair<std::string_view, Resource>, 12> kFolders{{
       {"persistentvolumeclaims/", Resource::kClaim},
       {"secrets/", Resource::kSecret},
       {"serviceaccounts/", Resource::kServiceAccount},
@@ -134,9 +178,11 @@ Resource resource_of(std::string_view root, std::string_view key) {
       {"jobs/", Resource::kJob},
       {"cronjobs/", Resource::kJob},
       {"pods/", Resource::kPod},
+      {"persistentvolumes/", Resource::kVolume},
+      {"events/", Resource::kEvent},
   }};
   for (const auto& [folder, resource] : kFolders) {
-    if (key.starts_with(root) && key.substr(root.size()).starts_with(folder)) {
+    if (!root.empty() && key.starts_with(root) && key.substr(root.size()).starts_with(folder)) {
       return resource;
     }
   }
@@ -165,9 +211,13 @@ std::optional<Ownership> ownership_of(std::string_view value) {
     return std::nullopt;
   }
   try {
-    const auto metadata = nlohmann::json::parse(value).at("metadata");
+    const auto object = nlohmann::json::parse(value);
+    const auto& metadata = object.at("metadata");
     Ownership ownership{metadata.value("uid", ""), {}};
-    for (const auto& owner : metadata.value("ownerReferences", nlohmann::json::array())) {
+    if (!metadata.contains("ownerReferences")) {
+      return ownership;
+    }
+    for (const auto& owner : metadata.at("ownerReferences")) {
       ownership.owner_uids.push_back(owner.value("uid", ""));
       ownership.has_controller |= owner.value("controller", false);
     }
@@ -190,9 +240,23 @@ Identity compare_objects(std::string_view old, std::string_view live, bool is_mo
   return is_modified ? Identity::kUnknown : Identity::kOtherObject;
 }
 
+std::optional<std::string> volume_of(std::string_view root, std::string_view claim) {
+  constexpr int kVolumeName = 3;
+  const std::string name = text_in_spec(claim, kVolumeName, "volumeName");
+  if (name.empty()) {
+    return std::nullopt;
+  }
+  return fmt::format("{}persistentvolumes/{}", root, name);
+}
+
+bool deletes_its_storage(std::string_view volume) {
+  constexpr int kReclaimPolicy = 5;
+  return text_in_spec(volume, kReclaimPolicy, "persistentVolumeReclaimPolicy") == "Delete";
+}
+
 std::string version_of(std::string_view value) {
   try {
-    const std::string group_and_version = nlohmann::json::parse(value).at("apiVersion");
+    const auto group_and_version = nlohmann::json::parse(value).at("apiVersion").get<std::string>();
     return group_and_version.substr(group_and_version.rfind('/') + 1);
   } catch (const nlohmann::json::exception&) {
     return {};
@@ -204,7 +268,7 @@ std::optional<std::vector<std::string>> versions_in(std::string_view definition)
     const auto parsed = nlohmann::json::parse(definition);
     std::vector<std::string> versions;
     for (const auto& version : parsed.at("spec").at("versions")) {
-      versions.push_back(version.at("name"));
+      versions.push_back(version.at("name").get<std::string>());
     }
     return versions;
   } catch (const nlohmann::json::exception&) {

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,14 +22,20 @@ struct Parent {
   std::string name;
 
   [[nodiscard]] std::string key() const;
-  // Returns the prefix of the objects of a definition, or else the root.
-  [[nodiscard]] std::string prefix_of_objects() const;
-  // Returns a text such as `namespace shop`.
+  // Returns a printable text such as `namespace shop`.
   [[nodiscard]] std::string describe() const;
 };
 
 // Returns the parent that would have this key.
 std::optional<Parent> parent_with_key(std::string_view key);
+// Returns the root of an API server, if this put shows one. A running API server makes such a put
+// every few seconds.
+std::optional<std::string> root_shown_by(std::string_view key, std::string_view value);
+// Returns the real roots among the candidates. A custom resource can have the key of a parent, but
+// it then lies inside of a real root.
+std::set<std::string> real_roots(std::set<std::string> candidates);
+// Returns the root that contains the key, or an empty text.
+std::string_view root_of(const std::set<std::string>& roots, std::string_view key);
 // Returns the keys of the namespace and of the definition to which an object belongs, if any.
 std::vector<std::string> parent_keys_of(std::string_view root, std::string_view key);
 [[nodiscard]] bool is_custom_resource(std::string_view root, std::string_view key);
@@ -44,6 +51,8 @@ enum class Resource : std::uint8_t {
   kPermission,  // a role or a binding
   kJob,         // also a CronJob
   kPod,
+  kVolume,
+  kEvent,
 };
 // `key` may also be a prefix that contains the folder of the resource.
 [[nodiscard]] Resource resource_of(std::string_view root, std::string_view key);
@@ -74,6 +83,11 @@ enum class Identity : std::uint8_t { kSameObject, kOtherObject, kUnknown };
 // was written again after its creation, which changes the bytes of the same object.
 [[nodiscard]] Identity compare_objects(std::string_view old, std::string_view live,
                                        bool is_modified);
+
+// Returns the key of the volume of a claim, unless it has none, or is encrypted.
+std::optional<std::string> volume_of(std::string_view root, std::string_view claim);
+// Returns whether a volume has the reclaim policy Delete. Returns false if it is encrypted.
+[[nodiscard]] bool deletes_its_storage(std::string_view volume);
 
 // Returns the version of a custom resource, such as `v1`. Empty if the value is encrypted.
 std::string version_of(std::string_view value);

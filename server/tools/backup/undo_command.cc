@@ -3,10 +3,10 @@
 #include <iostream>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "server/proto/lease.pb.h"
 #include "server/tools/backup/backup_commands.h"
+#include "server/tools/backup/lost_state.h"
 #include "server/tools/backup/plain_snapshot.h"
 #include "server/tools/backup/sample.h"
 #include "server/tools/backup/undo_plan.h"
@@ -16,6 +16,10 @@ namespace quorate::backup {
 namespace {
 
 namespace pb = etcdserverpb;
+
+// The undo also looks for claims and Secrets that were lost this long before its moment. A snapshot
+// of Kubernetes has about as much history.
+constexpr auto kTimeBeforeMistake = std::chrono::minutes{10};
 
 // Writes keys that do not exist, in the order of the calls. They share a transaction until it is
 // full, or until flush().
@@ -78,10 +82,8 @@ class KeyWriter {
 
   [[nodiscard]] std::int64_t written() const { return written_; }
   [[nodiscard]] std::int64_t too_large() const { return too_large_; }
-  // Returns whether someone else has created the key after the plan was made.
-  [[nodiscard]] bool was_overtaken(const std::string& key) const {
-    return overtaken_.contains(key);
-  }
+  // Returns the keys that someone else has created after the plan was made.
+  [[nodiscard]] const std::set<std::string>& overtaken() const { return overtaken_; }
 
  private:
   // Grants the lease with its old id, unless it still exists.
@@ -131,58 +133,13 @@ Result<void> write_keys(const UndoPlan& plan, KeyWriter& writer) {
   return writer.flush();
 }
 
-// The claims, Secrets and ServiceAccounts that are not back after an undo.
-struct LostState {
-  std::vector<std::string> replaced;
-  std::vector<std::string> deleted = {};
-};
-
-void find_lost_state(ctl::Context& context, Connection& connection, const UndoPlan& plan,
-                     const KeyWriter& writer, LostState& lost) {
+void let_controllers_act(ctl::Context& context, const UndoPlan& plan) {
   // The controller of namespaces waits five seconds before it deletes anything.
   constexpr auto kReactionTime = std::chrono::seconds{7};
-  std::vector<std::string> keys;
-  for (const auto& [key, planned] : plan.keys()) {
-    if (holds_state(plan.resource_of(key)) && !planned.is_marked) {
-      keys.push_back(key);
-    }
-  }
-  if (keys.empty()) {
-    return;
-  }
-  context.output().write("Checking that Kubernetes keeps the claims and Secrets...\n");
-  client::CallEventQueue{}.next(kReactionTime);
-  const auto pairs = read_keys(connection, keys);
-  for (std::size_t i = 0; i < keys.size(); ++i) {
-    const auto& live = pairs[i];
-    if (!live || kubernetes::is_marked_for_deletion(live->value())) {
-      lost.deleted.push_back(keys[i]);
-      continue;
-    }
-    const bool may_be_modified = live->version() > 1 && !writer.was_overtaken(keys[i]);
-    if (kubernetes::compare_objects(plan.value_of(plan.keys().at(keys[i])), live->value(),
-                                    may_be_modified) == kubernetes::Identity::kOtherObject) {
-      lost.replaced.push_back(keys[i]);
-    }
-  }
-}
-
-void fail_if_lost(const LostState& lost) {
-  std::vector<std::string> errors;
-  if (!lost.replaced.empty()) {
-    errors.push_back(
-        "someone has created these objects anew, so they lack their old content; the guide's "
-        "section \"A claim or Secret was created anew\" shows how to get it:" +
-        lines_of(lost.replaced));
-  }
-  if (!lost.deleted.empty()) {
-    errors.push_back(
-        "Kubernetes has deleted these objects again; bring back their owners with them, and use a "
-        "state from before their namespace was marked for deletion:" +
-        lines_of(lost.deleted));
-  }
-  if (!errors.empty()) {
-    throw ctl::CommandError{ctl::kExitError, fmt::to_string(fmt::join(errors, "\n"))};
+  if (std::ranges::any_of(plan.keys(),
+                          [&](const auto& each) { return plan.watched().contains(each.first); })) {
+    context.output().write("Checking that Kubernetes keeps the claims and Secrets...\n");
+    client::CallEventQueue{}.next(kReactionTime);
   }
 }
 
@@ -201,8 +158,9 @@ void require_confirmation(ctl::Context& context) {
 
 UndoPlan select_keys(ctl::Context& context, const Replay& state) {
   return {state,
-          {context.words().begin() + 1, context.words().end()},
-          context.arguments().text("namespace")};
+          {{context.words().begin() + 1, context.words().end()},
+           context.arguments().text("namespace"),
+           context.arguments().on("cluster-scoped")}};
 }
 
 // Completes the plan, shows it with the warnings about its source, and writes the keys.
@@ -215,9 +173,8 @@ void carry_out(ctl::Context& context, Connection& connection, const Replay& stat
   context.output().write(plan.describe());
   std::ranges::for_each(warnings, warn);
   std::ranges::for_each(plan.warnings(), warn);
-  LostState lost{plan.replaced()};
   if (plan.keys().empty()) {
-    fail_if_lost(lost);
+    report_lost_state(connection, plan, {});
     return;
   }
   require_confirmation(context);
@@ -235,8 +192,8 @@ void carry_out(ctl::Context& context, Connection& connection, const Replay& stat
                                      writer.written(), writer.too_large())};
   }
   context.output().write(fmt::format("Keys brought back: {}\n", writer.written()));
-  find_lost_state(context, connection, plan, writer, lost);
-  fail_if_lost(lost);
+  let_controllers_act(context, plan);
+  report_lost_state(connection, plan, writer.overtaken());
 }
 
 void undo_from_folder(ctl::Context& context) {
@@ -265,10 +222,17 @@ void undo_from_folder(ctl::Context& context) {
   }
   UndoPlan plan = select_keys(context, state);
   Reached reached = state.reached();
-  const auto visit = [&plan](const kv::KeyChange& change, Time time) {
-    plan.add_later_change(change, time);
+  const Moment shortly_before{.time = reached.complete_until - kTimeBeforeMistake};
+  const auto visit = [&](const kv::KeyChange& change, Time time) {
+    if (!shortly_before.is_after(change.revision.main, time) ||
+        change.revision.main > state.reached().revision) {
+      plan.add_change(change, time);
+    }
     return Result<void>{};
   };
+  Reached earlier = interval.position_before(shortly_before);
+  succeed_or_fail(
+      read_changes(files, interval, {.revision = reached.revision}, earlier, {visit}, {}));
   succeed_or_fail(read_changes(files, interval, to, reached, {visit}, ctl::ProgressLine{}));
   warn_if_behind(to, reached);
   std::vector<std::string> warnings;
@@ -329,9 +293,8 @@ void undo_from_snapshot(ctl::Context& context) {
   UndoPlan plan = select_keys(context, state);
   std::int64_t last = revision;
   if (as_of.revision) {
-    last = snapshot.read_changes(revision, to, [&plan](const kv::KeyChange& change) {
-      plan.add_later_change(change, kUnknownTime);
-    });
+    last = snapshot.read_changes(
+        0, to, [&plan](const kv::KeyChange& change) { plan.add_change(change, kUnknownTime); });
   }
   std::vector<std::string> warnings;
   if (to.revision.value_or(INT64_MAX) > last) {
@@ -353,9 +316,14 @@ void undo_from_snapshot(ctl::Context& context) {
 
 int run_undo(ctl::Context& context) {
   const bool has_namespace = !context.arguments().text("namespace").empty();
-  ctl::check_argument_count(
-      context, has_namespace ? 1 : 2, SIZE_MAX,
-      "undo expects a folder or a snapshot, and then --namespace or a prefix ('' for all keys)");
+  const bool is_cluster_scoped = context.arguments().on("cluster-scoped");
+  ctl::check_argument_count(context, has_namespace || is_cluster_scoped ? 1 : 2, SIZE_MAX,
+                            "undo expects a folder or a snapshot, and then --namespace, "
+                            "--cluster-scoped or a prefix ('' for all keys)");
+  if (has_namespace && is_cluster_scoped) {
+    throw ctl::CommandError{ctl::kExitBadArguments,
+                            "--cluster-scoped excludes --namespace; use two commands"};
+  }
   // An unset variable in a script must not select all namespaces.
   if (!has_namespace && context.arguments().given("namespace")) {
     throw ctl::CommandError{ctl::kExitBadArguments, "--namespace is empty"};
@@ -377,6 +345,8 @@ ctl::CtlCommand undo_command() {
           "Bring deleted keys back into a running cluster",
           {{"namespace", 'n', FlagKind::kText, "",
             "Only this namespace of Kubernetes, with its objects"},
+           {"cluster-scoped", 0, FlagKind::kBool, "false",
+            "Only the objects of Kubernetes outside of namespaces"},
            {"as-of", 0, FlagKind::kText, "", "The moment whose keys and values come back"},
            {"to", 0, FlagKind::kText, "", "Only the keys that were deleted until this moment"},
            kHistoryFlag,

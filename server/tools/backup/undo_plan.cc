@@ -15,9 +15,7 @@ namespace {
 using kubernetes::Parent;
 using kubernetes::Resource;
 
-// Returns the prefixes under which API servers keep their namespaces and definitions. Other objects
-// can have keys of the same form, but these lie inside of a real root. Another application's key,
-// such as /namespaces/a, must not hide the default root.
+// Returns the prefixes under which API servers keep their namespaces and definitions.
 std::set<std::string> find_roots(const Replay& state) {
   std::set<std::string> candidates;
   for (const auto& [key, put] : state.keys()) {
@@ -25,18 +23,7 @@ std::set<std::string> find_roots(const Replay& state) {
       candidates.insert(parent->root);
     }
   }
-  if (const std::string usual{kubernetes::kDefaultRoot}; candidates.contains(usual)) {
-    std::erase_if(candidates, [&](const std::string& each) {
-      return each != usual && usual.starts_with(each);
-    });
-  }
-  std::set<std::string> roots;
-  for (const std::string& candidate : candidates) {
-    if (roots.empty() || !candidate.starts_with(*roots.rbegin())) {
-      roots.insert(candidate);
-    }
-  }
-  return roots;
+  return kubernetes::real_roots(std::move(candidates));
 }
 
 bool belongs_to(const Parent& parent, std::string_view key) {
@@ -52,14 +39,23 @@ std::string summary_line(std::string_view label, std::size_t number) {
 
 }  // namespace
 
-UndoPlan::UndoPlan(const Replay& state, std::vector<std::string> prefixes, const std::string& space)
-    : state_(state), prefixes_(std::move(prefixes)), roots_(find_roots(state)) {
-  if (!space.empty()) {
-    find_namespace(space);
+UndoPlan::UndoPlan(const Replay& state, Selection selection)
+    : state_(state),
+      prefixes_(std::move(selection.prefixes)),
+      is_cluster_scoped_(selection.is_cluster_scoped),
+      roots_(find_roots(state)) {
+  if (!selection.space.empty()) {
+    find_namespace(selection.space);
   }
   for (const auto& [key, put] : state.keys()) {
     if (is_selected(key)) {
       keys_.emplace(key, Key{put});
+      namespaces_.insert(std::string{kubernetes::root_of(roots_, key)} + namespace_of(key));
+    }
+  }
+  for (const auto& [key, put] : state.keys()) {
+    if (is_watched(key)) {
+      watched_[key] = {};
     }
   }
   if (keys_.empty()) {
@@ -104,16 +100,35 @@ bool UndoPlan::has_prefix(std::string_view key) const {
 }
 
 bool UndoPlan::is_selected(std::string_view key) const {
-  return has_prefix(key) && (!namespace_ || belongs_to(*namespace_, key));
+  return has_prefix(key) && (!namespace_ || belongs_to(*namespace_, key)) &&
+         (!is_cluster_scoped_ ||
+          (!kubernetes::root_of(roots_, key).empty() && namespace_of(key).empty()));
 }
 
-// ---- The time after the moment
+std::string UndoPlan::namespace_of(std::string_view key) const {
+  const std::string_view root = kubernetes::root_of(roots_, key);
+  return root.empty() ? "" : kubernetes::namespace_of(root, key);
+}
 
-void UndoPlan::add_later_change(const kv::KeyChange& change, Time time) {
-  if (!is_selected(change.key)) {
+bool UndoPlan::is_watched(std::string_view key) const {
+  const Resource resource = resource_of(key);
+  return (resource == Resource::kClaim || resource == Resource::kSecret) &&
+         namespaces_.contains(std::string{kubernetes::root_of(roots_, key)} + namespace_of(key));
+}
+
+// ---- The history
+
+void UndoPlan::add_change(const kv::KeyChange& change, Time time) {
+  const std::int64_t revision = change.revision.main;
+  if (is_watched(change.key)) {
+    const bool is_ending = change.tombstone || kubernetes::is_marked_for_deletion(change.value);
+    std::int64_t& deleted_at = watched_[std::string{change.key}].deleted_at;
+    deleted_at = !is_ending ? 0 : (deleted_at == 0 ? revision : deleted_at);
+  }
+  if (revision <= state_.reached().revision || !is_selected(change.key)) {
     return;
   }
-  later_bursts_.add(change, time);
+  const bool is_deletion = later_bursts_.add(change, time);
   const auto found = keys_.find(change.key);
   if (found == keys_.end()) {
     if (change.tombstone) {
@@ -122,11 +137,11 @@ void UndoPlan::add_later_change(const kv::KeyChange& change, Time time) {
     return;
   }
   Key& planned = found->second;
-  planned.next_revision = std::min(planned.next_revision, change.revision.main);
-  if (change.tombstone) {
-    planned.deletion = {change.revision.main, time};
-  } else if (!planned.has_changed && !kubernetes::is_marked_for_deletion(change.value)) {
-    planned.has_changed = true;
+  planned.next_revision = std::min(planned.next_revision, revision);
+  if (is_deletion) {
+    planned.deletion = {revision, time};
+  } else if (!change.tombstone && !kubernetes::is_marked_for_deletion(change.value)) {
+    planned.next_put = std::min(planned.next_put, revision);
   }
 }
 
@@ -134,51 +149,102 @@ void UndoPlan::keep_only_deleted() {
   std::erase_if(keys_, [](const auto& each) { return !each.second.deletion; });
 }
 
-// Returns the largest burst after the moment, which is taken for the mistake.
-std::optional<Burst> UndoPlan::take_deletion() {
-  std::vector<Burst> bursts = std::move(later_bursts_).finish();
-  const auto largest = std::ranges::max_element(bursts, {}, &Burst::deletions);
-  return largest == bursts.end() ? std::nullopt : std::optional{std::move(*largest)};
+void UndoPlan::find_mistake() {
+  std::vector<Burst> bursts = later_bursts_.finish();
+  const auto found = std::ranges::max_element(bursts, {}, [this](const Burst& burst) {
+    return std::pair{is_soon_after(state_.reached().revision, burst.first_revision),
+                     burst.keys.size()};
+  });
+  if (found == bursts.end()) {
+    return;
+  }
+  mistake_ = std::move(*found);
+  // Objects that were created after the moment and outlived the mistake have nothing to do with it.
+  std::erase_if(watched_, [this](const auto& each) {
+    return !state_.keys().contains(each.first) && each.second.deleted_at > mistake_->last_revision;
+  });
 }
 
-// Returns whether the history proves that nothing happened to the keys between the moment and their
-// deletion.
-bool UndoPlan::is_just_before(const Burst& deletion) const {
-  return !deletion.may_be_several() && std::ranges::all_of(keys_, [&](const auto& each) {
-    const Key& planned = each.second;
-    return planned.next_revision >= deletion.first_revision &&
-           (planned.deletion || !deletion.is_finished);
-  });
+// Requires: the values are loaded, and `left_out_` has only the keys that exist again.
+void UndoPlan::find_later_keys() {
+  if (!mistake_) {
+    return;
+  }
+  const auto is_gone = [this](const std::string& key) {
+    return keys_.contains(key) || left_out_.contains(key);
+  };
+  std::multimap<std::string, Key*> by_owner;
+  std::vector<const Key*> of_mistake;
+  for (auto& [key, planned] : keys_) {
+    planned.is_later =
+        planned.deletion
+            ? planned.deletion->first > mistake_->last_revision
+            : std::ranges::none_of(
+                  kubernetes::parent_keys_of(kubernetes::root_of(roots_, key), key), is_gone);
+    if (!planned.is_later) {
+      of_mistake.push_back(&planned);
+    } else if (planned.ownership) {
+      for (const std::string& owner : planned.ownership->owner_uids) {
+        by_owner.emplace(owner, &planned);
+      }
+    }
+  }
+  for (std::size_t i = 0; i < of_mistake.size(); ++i) {
+    const auto& ownership = of_mistake[i]->ownership;
+    auto [owned, end] = by_owner.equal_range(ownership ? ownership->uid : "");
+    for (; ownership && owned != end; ++owned) {
+      if (std::exchange(owned->second->is_later, false)) {
+        of_mistake.push_back(owned->second);
+      }
+    }
+  }
+}
+
+// The puts with which Kubernetes winds an object down do not count.
+bool UndoPlan::has_changed(const Key& planned) const {
+  return planned.next_put < (mistake_ && !planned.is_later ? mistake_->first_revision : INT64_MAX);
+}
+
+// Returns false if the history proves that the key had this value when the mistake began.
+bool UndoPlan::may_be_outdated(const Key& planned) const {
+  return !mistake_ || mistake_->may_be_several() ||
+         planned.next_revision < mistake_->first_revision ||
+         (!planned.deletion && mistake_->is_finished);
 }
 
 // ---- The comparison with the cluster
 
 void UndoPlan::complete(env::Files& files, const Interval& interval, Connection& connection,
                         bool with_leases) {
+  find_mistake();
   Keys created_again = take_existing(connection);
   // After an earlier undo, someone may have deleted the missing keys on purpose.
   const bool may_be_repeated = !left_out_.empty();
   if (!with_leases) {
-    leased_ = std::erase_if(keys_, [](const auto& each) { return each.second.put.lease != 0; });
+    std::erase_if(keys_, [this](const auto& each) {
+      const bool has_lease = each.second.put.lease != 0;
+      leased_ += has_lease && resource_of(each.first) != Resource::kEvent ? 1U : 0U;
+      return has_lease;
+    });
   }
   check_parents(connection);
   load_values(files, interval, created_again);
+  find_later_keys();
   find_replaced(connection, created_again);
   leave_out_unknown_versions(connection);
   leave_out_controlled_pods();
-  const std::optional<Burst> deletion = take_deletion();
-  const bool is_older = !deletion || !is_just_before(*deletion);
-  if (is_older) {
-    leave_out_jobs();
+  leave_out_unless_named();
+  for (const auto& [key, planned] : keys_) {
+    if (holds_state(resource_of(key))) {
+      watched_[key].is_expected = true;
+    }
   }
-  if (is_older || may_be_repeated) {
-    warn_of_access();
-  }
-  if (deletion && deletion->may_be_several()) {
+  warn_of_access(may_be_repeated);
+  if (mistake_ && mistake_->may_be_several()) {
     warnings_.push_back(fmt::format(
         "the revisions {} to {} have no times, so they may include earlier deletions that were "
         "intended; if the plan shows any, raise --as-of to the revision before the mistake",
-        deletion->first_revision, deletion->last_revision));
+        mistake_->first_revision, mistake_->last_revision));
   }
   warn_of_deletions(interval.first_revision);
   warn_of_encryption();
@@ -206,12 +272,17 @@ UndoPlan::Keys UndoPlan::take_existing(Connection& connection) {
     }
     auto existing = keys_.extract(requests[i].key());
     ++existing_;
-    if (responses[i].kvs(0).create_revision() == existing.mapped().put.create_revision) {
+    const bool is_same =
+        responses[i].kvs(0).create_revision() == existing.mapped().put.create_revision;
+    // A marked object still exists, but not for long.
+    if (is_watched(existing.key()) && (!is_same || existing.mapped().deletion)) {
+      watched_[existing.key()].is_expected = true;
+    }
+    if (is_same) {
       continue;
     }
     left_out_[existing.key()] = "it exists again";
-    if (const Resource resource = resource_of(existing.key());
-        resource == Resource::kClaim || resource == Resource::kSecret) {
+    if (is_watched(existing.key())) {
       created_again.insert(std::move(existing));
     }
   }
@@ -385,31 +456,47 @@ void UndoPlan::leave_out_controlled_pods() {
   });
 }
 
-void UndoPlan::leave_out_jobs() {
-  const std::size_t before = keys_.size();
-  leave_out([this](const std::string& key, const Key& planned) {
+// Returns why the object should return only if the operator names it, or an empty text.
+std::string UndoPlan::reason_to_ask(const std::string& key, const Key& planned) const {
+  const Resource resource = planned.is_object() ? resource_of(key) : Resource::kOther;
+  if (planned.is_later && (grants_access(resource) || resource == Resource::kJob)) {
+    return "it was deleted after the mistake, perhaps on purpose";
+  }
+  if (resource == Resource::kJob && may_be_outdated(planned)) {
+    return "it may have run since, and would run again";
+  }
+  if (resource == Resource::kVolume && kubernetes::deletes_its_storage(value_of(planned))) {
+    return "its reclaim policy is Delete, so its storage is probably gone";
+  }
+  return {};
+}
+
+void UndoPlan::leave_out_unless_named() {
+  std::string example;
+  leave_out([&](const std::string& key, const Key& planned) {
     const auto names_it = [&](const std::string& prefix) {
-      return key.starts_with(prefix) && resource_of(prefix) == Resource::kJob;
+      return key.starts_with(prefix) && resource_of(prefix) == resource_of(key);
     };
-    return planned.is_object() && resource_of(key) == Resource::kJob &&
-                   std::ranges::none_of(prefixes_, names_it)
-               ? "it may have run since, and would run again"
-               : "";
+    std::string reason =
+        std::ranges::any_of(prefixes_, names_it) ? "" : reason_to_ask(key, planned);
+    example = reason.empty() ? example : key;
+    return reason;
   });
-  if (keys_.size() < before) {
+  if (!example.empty()) {
     warnings_.push_back(fmt::format(
-        "Jobs and CronJobs are left out, because this state may be older than the one just before "
-        "the deletion; to bring them back, give the prefix {0}cronjobs/ or {0}jobs/",
-        namespace_ ? namespace_->root : *roots_.begin()));
+        "the plan leaves out objects that could do harm, such as {}; to bring one back, repeat the "
+        "command with its key, or with a prefix that includes its kind",
+        printable(example)));
   }
 }
 
 // ---- Warnings
 
-void UndoPlan::warn_of_access() {
+void UndoPlan::warn_of_access(bool may_be_repeated) {
   std::vector<std::string> keys;
   for (const auto& [key, planned] : keys_) {
-    if (planned.is_object() && grants_access(resource_of(key))) {
+    if (planned.is_object() && grants_access(resource_of(key)) &&
+        (may_be_repeated || may_be_outdated(planned))) {
       keys.push_back(key);
     }
   }
@@ -457,6 +544,9 @@ void UndoPlan::warn_of_encryption() {
     if (resource_of(key) == Resource::kPod) {
       unchecked.insert("whether a controller starts a second pod beside each restored one");
     }
+    if (resource_of(key) == Resource::kClaim) {
+      unchecked.insert("whether the volumes of the claims still exist");
+    }
     if (std::ranges::any_of(roots_, [&key = key](const std::string& root) {
           return kubernetes::is_custom_resource(root, key);
         })) {
@@ -486,21 +576,21 @@ std::vector<std::vector<std::string_view>> UndoPlan::groups() const {
 }
 
 Resource UndoPlan::resource_of(std::string_view key) const {
-  for (const std::string& root : roots_) {
-    if (key.starts_with(root)) {
-      return kubernetes::resource_of(root, key);
-    }
-  }
-  return Resource::kOther;
+  return kubernetes::resource_of(kubernetes::root_of(roots_, key), key);
+}
+
+std::optional<std::string> UndoPlan::volume_of(std::string_view key, std::string_view value) const {
+  auto volume = resource_of(key) == Resource::kClaim
+                    ? kubernetes::volume_of(kubernetes::root_of(roots_, key), value)
+                    : std::nullopt;
+  return volume && state_.keys().contains(*volume) ? volume : std::nullopt;
 }
 
 std::map<std::string, std::int64_t> UndoPlan::count_by_namespace() const {
   std::map<std::string, std::int64_t> counts;
   for (const auto& [key, planned] : keys_) {
-    for (const std::string& root : roots_) {
-      if (const std::string name = kubernetes::namespace_of(root, key); !name.empty()) {
-        ++counts[name];
-      }
+    if (const std::string name = namespace_of(key); !name.empty()) {
+      ++counts[name];
     }
   }
   return counts;
@@ -510,12 +600,12 @@ std::string UndoPlan::value_of(const Key& key) const {
   return value_or_fail(values_->read(key.offset, key.put.value_size));
 }
 
-std::string UndoPlan::describe() const {
-  constexpr std::size_t kShownFolders = 20;
+std::string UndoPlan::describe_keys(bool later) const {
   std::string text;
-  std::map<std::string, std::int64_t> folders;
-  std::size_t changed = 0;
   for (const auto& [key, planned] : keys_) {
+    if (planned.is_later != later) {
+      continue;
+    }
     text += fmt::format("  {}  {}", printable(key), ctl::human_bytes(planned.put.value_size));
     if (const auto& deletion = planned.deletion; deletion && deletion->second == kUnknownTime) {
       text += fmt::format(", deleted at revision {}", deletion->first);
@@ -523,19 +613,36 @@ std::string UndoPlan::describe() const {
       text += fmt::format(", deleted at {} (revision {})", backup::describe(deletion->second),
                           deletion->first);
     }
-    text += planned.has_changed ? ", changed later" : "";
+    text += has_changed(planned) ? ", changed later" : "";
     text += planned.is_marked ? ", marked for deletion\n" : "\n";
+  }
+  return text;
+}
+
+std::string UndoPlan::describe() const {
+  constexpr std::size_t kShownFolders = 20;
+  std::map<std::string, std::int64_t> folders;
+  std::size_t changed = 0;
+  std::size_t later = 0;
+  for (const auto& [key, planned] : keys_) {
     ++folders[folder_of(key)];
-    changed += planned.has_changed ? 1 : 0;
+    changed += has_changed(planned) ? 1U : 0U;
+    later += planned.is_later ? 1U : 0U;
+  }
+  std::string text = describe_keys(/*later=*/false);
+  if (later > 0) {
+    text += "These keys were deleted after the mistake, and come back as well:\n" +
+            describe_keys(/*later=*/true);
   }
   for (const auto& [key, reason] : left_out_) {
     text += fmt::format("  Left out: {}, because {}\n", printable(key), reason);
   }
   const std::string by_namespace = largest_folders(count_by_namespace(), SIZE_MAX);
   return fmt::format(
-      "{}Keys to bring back, as of revision {}: {}\n{}{}{}{}{}{}", text, state_.reached().revision,
-      keys_.size(), largest_folders(folders, kShownFolders),
+      "{}Keys to bring back, as of revision {}: {}\n{}{}{}{}{}{}{}", text,
+      state_.reached().revision, keys_.size(), largest_folders(folders, kShownFolders),
       by_namespace.empty() ? "" : "By namespace:\n" + by_namespace,
+      summary_line("Keys that were deleted after the mistake, perhaps on purpose", later),
       summary_line("Keys that were changed later, and get their older value", changed),
       summary_line("Keys that were created later, and are not brought back", created_later_.size()),
       summary_line("Keys that exist, and stay unchanged", existing_),

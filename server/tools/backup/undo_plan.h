@@ -3,6 +3,9 @@
 // These are the selected keys that existed at one moment, and are missing in the cluster now. The
 // plan leaves out objects of Kubernetes that would do harm, and says why. The functions end the
 // command after an error.
+//
+// The mistake is the largest burst of deletions soon after the moment, or else the largest one. The
+// keys that went away after it are "later", unless their namespace or their owner belongs to it.
 #pragma once
 
 #include <cstdint>
@@ -32,23 +35,35 @@ class UndoPlan {
     std::optional<kubernetes::Ownership> ownership = {};
     std::optional<std::string> encryption_key = {};
     // The history shows these facts about the time after the moment.
-    std::int64_t next_revision = INT64_MAX;  // of its first change or deletion
-    bool has_changed = false;
-    std::optional<std::pair<std::int64_t, Time>> deletion = {};
+    std::int64_t next_revision = INT64_MAX;                      // of its first change or deletion
+    std::int64_t next_put = INT64_MAX;                           // that is no marking
+    std::optional<std::pair<std::int64_t, Time>> deletion = {};  // the last one, or its marking
+    bool is_later = false;
 
     // Returns whether Kubernetes has written the value.
     [[nodiscard]] bool is_object() const { return ownership || encryption_key; }
   };
   using Keys = std::map<std::string, Key, std::less<>>;
 
-  // Selects the keys that have one of the prefixes, and belong to the namespace. An empty list or
-  // name does not restrict them. `state` has the keys of the moment, and must outlive the plan.
-  UndoPlan(const Replay& state, std::vector<std::string> prefixes, const std::string& space);
+  // A claim or Secret of the selected namespaces, or a ServiceAccount of the plan.
+  struct Watched {
+    bool is_expected = false;     // it must exist after the undo
+    std::int64_t deleted_at = 0;  // 0 if the history does not show it
+  };
+  // Each part restricts the keys, unless it is empty or false.
+  struct Selection {
+    std::vector<std::string> prefixes;
+    std::string space;
+    bool is_cluster_scoped = false;
+  };
+
+  // `state` has the keys of the moment, and must outlive the plan.
+  UndoPlan(const Replay& state, Selection selection);
 
   // ---- These steps complete the plan, in this order
 
-  // Notes a change after the moment. `time` can be kUnknownTime.
-  void add_later_change(const kv::KeyChange& change, Time time);
+  // Notes a change shortly before the moment, or after it. `time` can be kUnknownTime.
+  void add_change(const kv::KeyChange& change, Time time);
   // Removes the keys that none of these changes has deleted.
   void keep_only_deleted();
   // Compares the keys with the cluster, reads their values, and leaves out what must not return.
@@ -63,6 +78,10 @@ class UndoPlan {
   [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
   // Returns the claims and Secrets in whose place someone has created other ones.
   [[nodiscard]] const std::vector<std::string>& replaced() const { return replaced_; }
+  [[nodiscard]] const std::map<std::string, Watched>& watched() const { return watched_; }
+  // Returns the key of the volume, if the object is a claim whose volume existed at the moment.
+  [[nodiscard]] std::optional<std::string> volume_of(std::string_view key,
+                                                     std::string_view value) const;
 
   [[nodiscard]] std::vector<std::vector<std::string_view>> groups() const;  // see write_order()
   [[nodiscard]] kubernetes::Resource resource_of(std::string_view key) const;
@@ -72,31 +91,41 @@ class UndoPlan {
  private:
   [[nodiscard]] bool has_prefix(std::string_view key) const;
   [[nodiscard]] bool is_selected(std::string_view key) const;
+  [[nodiscard]] std::string namespace_of(std::string_view key) const;
+  [[nodiscard]] bool is_watched(std::string_view key) const;
   void find_namespace(const std::string& name);
 
   Keys take_existing(Connection& connection);
   void load_values(env::Files& files, const Interval& interval, Keys& created_again);
   void find_replaced(Connection& connection, const Keys& created_again);
   void check_parents(Connection& connection);
-  std::optional<Burst> take_deletion();
-  [[nodiscard]] bool is_just_before(const Burst& deletion) const;
+  void find_mistake();
+  void find_later_keys();
+  [[nodiscard]] bool has_changed(const Key& planned) const;
+  [[nodiscard]] bool may_be_outdated(const Key& planned) const;
+  [[nodiscard]] std::string reason_to_ask(const std::string& key, const Key& planned) const;
   // Leaves out each key for which `reason_for` returns a text, and the objects that only it owns.
   void leave_out(absl::FunctionRef<std::string(const std::string&, const Key&)> reason_for);
   void leave_out_unknown_versions(Connection& connection);
   void leave_out_controlled_pods();
-  void leave_out_jobs();
-  void warn_of_access();
+  void leave_out_unless_named();
+  void warn_of_access(bool may_be_repeated);
   void warn_of_deletions(std::int64_t oldest);
   void warn_of_encryption();
   [[nodiscard]] std::map<std::string, std::int64_t> count_by_namespace() const;
+  [[nodiscard]] std::string describe_keys(bool later) const;
 
   const Replay& state_;
   const std::vector<std::string> prefixes_;
-  std::set<std::string> roots_;  // of Kubernetes' keys
+  const bool is_cluster_scoped_;
+  const std::set<std::string> roots_;  // of Kubernetes' keys
   std::optional<kubernetes::Parent> namespace_;
+  std::set<std::string> namespaces_;  // of the selected keys, each after its root
   Keys keys_;
   std::unique_ptr<TemporaryFile> values_;
-  BurstFinder later_bursts_{1};
+  BurstFinder later_bursts_{1, "", roots_};
+  std::optional<Burst> mistake_;
+  std::map<std::string, Watched> watched_;
   std::set<std::string> created_later_;
   std::map<std::string, std::string> left_out_;  // with the reasons
   std::size_t existing_ = 0;

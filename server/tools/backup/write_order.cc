@@ -7,6 +7,9 @@
 namespace quorate::backup {
 namespace {
 
+// Real objects have fewer levels of owners. Stored values can form a cycle, or an endless chain.
+constexpr int kMaxDepth = 10;
+
 enum class Phase : std::uint8_t { kParents, kState, kOwnersOfState, kRest };
 
 struct Object {
@@ -19,17 +22,16 @@ struct Object {
 };
 
 // Adds the object to the group, after those of its owners that have no place yet.
-void place(Object& object, std::vector<std::string_view>& group) {
-  if (!std::exchange(object.is_placed, true)) {
+void place(Object& object, std::vector<std::string_view>& group, int depth = 0) {
+  if (depth <= kMaxDepth && !std::exchange(object.is_placed, true)) {
     for (Object* owner : object.owners) {
-      place(*owner, group);
+      place(*owner, group, depth + 1);
     }
     group.push_back(object.key);
   }
 }
 
 Object& top_owner_of(Object& object) {
-  constexpr int kMaxDepth = 10;  // owners can form a cycle
   Object* top = &object;
   for (int depth = 0; depth < kMaxDepth && !top->owners.empty(); ++depth) {
     top = top->owners.front();

@@ -43,12 +43,12 @@ TEST(Bursts, SteadyTurnoverIsNoneButALossWithinItIsOne) {
   }
   add("/registry/events/new", false);
   turn_over();
-  const std::vector<Burst> bursts = std::move(finder).finish();
+  const std::vector<Burst> bursts = finder.finish();
   ASSERT_EQ(bursts.size(), 1U);
   EXPECT_EQ(bursts[0].first_revision, first);
   EXPECT_EQ(bursts[0].last_revision, first + 24);
-  EXPECT_EQ(bursts[0].common_prefix, "/registry/secrets/shop/");
-  EXPECT_THAT(bursts[0].folders, testing::ElementsAre(testing::Pair("/registry/secrets/", 25)));
+  EXPECT_THAT(bursts[0].keys,
+              testing::AllOf(testing::SizeIs(25), testing::Each(testing::HasSubstr("/secrets/"))));
 }
 
 class KubernetesBursts : public testing::Test {
@@ -70,7 +70,7 @@ class KubernetesBursts : public testing::Test {
   void remove(const std::string& key) {
     finder_.add({.revision = {++revision_, 0}, .tombstone = true, .key = key}, now_);
   }
-  std::vector<Burst> bursts() { return std::move(finder_).finish(); }
+  std::vector<Burst> bursts() { return finder_.finish(); }
 
   // A namespace in protobuf, whose metadata has only a deletionTimestamp.
   const std::string marked_{"k8s\0\n\x0f\n\x02v1\x12\tNamespace\x12\x04\n\x02\x4a\0", 27};
@@ -93,7 +93,7 @@ TEST_F(KubernetesBursts, ASlowDeletionOfANamespaceIsOneBurstThatBeginsWithItsMar
   EXPECT_EQ(found[0].parent.value().describe(), "namespace shop");
   EXPECT_EQ(found[0].first_revision, 2);
   EXPECT_EQ(found[0].last_revision, revision_);
-  EXPECT_EQ(found[0].deletions, 31);
+  EXPECT_EQ(found[0].keys.size(), 31U);
 }
 
 TEST_F(KubernetesBursts, AnEncryptedNamespaceWasMarkedAfterItHadLastGrown) {
@@ -123,6 +123,56 @@ TEST_F(KubernetesBursts, ABurstBeginsWithTheMarkingOfItsObjects) {
   EXPECT_EQ(bursts().at(0).first_revision, 2);
 }
 
+TEST_F(KubernetesBursts, AMarkingCountsOnceEvenIfItsDeletionIsNotInTheHistory) {
+  for (int version = 2; version <= 3; ++version) {
+    put("/registry/persistentvolumeclaims/shop/data", version, marked_);
+  }
+  for_secrets(true);
+  const Burst burst = bursts().at(0);
+  EXPECT_EQ(burst.first_revision, 2);
+  EXPECT_EQ(burst.keys.size(), 31U);
+}
+
+TEST_F(KubernetesBursts, AnEventDoesNotCutOffTheBeginningOfABurst) {
+  put("/registry/masterleases/10.0.0.1", 9, encrypted_);
+  remove("/registry/secrets/shop/first");
+  put("/registry/events/bank/pulled", 1);
+  for_secrets(true);
+  EXPECT_EQ(bursts().at(0).first_revision, 3);
+}
+
+TEST(Kubernetes, AClaimInProtobufNamesItsVolumeAndAVolumeItsPolicy) {
+  using namespace std::string_literals;
+  EXPECT_EQ(kubernetes::volume_of("/r/", "k8s\0\x12\x06\x12\x04\x1a\x02pv"s),
+            "/r/persistentvolumes/pv");
+  EXPECT_TRUE(kubernetes::deletes_its_storage("k8s\0\x12\x0a\x12\x08\x2a\x06"s + "Delete"));
+  EXPECT_FALSE(kubernetes::deletes_its_storage("k8s\0\x12\x0a\x12\x08\x2a\x06"s + "Retain"));
+}
+
+TEST(Kubernetes, NoDepthOfAValueOverflowsTheStack) {
+  const std::string deep = std::string(300'000, '[') + std::string(300'000, ']');
+  for (const std::string& fields :
+       {R"("metadata":)" + deep, R"("metadata":{"ownerReferences":)" + deep + "}",
+        R"("metadata":{"uid":)" + deep + "}", R"("spec":{"volumeName":)" + deep + "}",
+        R"("spec":{"versions":[{"name":)" + deep + "}]}"}) {
+    const std::string value = R"({"apiVersion":"v1",)" + fields + "}";
+    EXPECT_FALSE(kubernetes::ownership_of(value) || kubernetes::versions_in(value) ||
+                 kubernetes::volume_of("/r/", value));
+  }
+}
+
+TEST(WriteOrder, NoChainOfOwnersOverflowsTheStack) {
+  std::vector<KeyToWrite> keys;
+  for (int i = 0; i < 200'000; ++i) {
+    keys.push_back({"key", i, kubernetes::Ownership{std::to_string(i), {std::to_string(i + 1)}}});
+  }
+  std::size_t placed = 0;
+  for (const auto& group : write_order(keys, {})) {
+    placed += group.size();
+  }
+  EXPECT_EQ(placed, keys.size());
+}
+
 TEST_F(KubernetesBursts, WithoutTimesManyOtherRevisionsSeparateTwoBursts) {
   now_ = kUnknownTime;
   remove("/registry/rolebindings/team/revoked");
@@ -136,7 +186,7 @@ TEST_F(KubernetesBursts, WithoutTimesManyOtherRevisionsSeparateTwoBursts) {
   const std::vector<Burst> found = bursts();
   ASSERT_EQ(found.size(), 1U);
   EXPECT_EQ(found[0].first_revision, first);
-  EXPECT_EQ(found[0].deletions, 31);
+  EXPECT_EQ(found[0].keys.size(), 31U);
 }
 
 TEST(Kubernetes, AKeyNamesItsNamespace) {

@@ -1,0 +1,17 @@
+// The last step of an undo: compares the live cluster with the history, and names the claims,
+// Secrets and volumes that are still missing.
+#pragma once
+
+#include <set>
+#include <string>
+
+#include "server/tools/backup/undo_plan.h"
+
+namespace quorate::backup {
+
+// Warns of each loss. Ends the command with an error if something is lost that the plan should have
+// restored. `overtaken` are the keys that someone else has created after the plan was made.
+void report_lost_state(Connection& connection, const UndoPlan& plan,
+                       const std::set<std::string>& overtaken);
+
+}  // namespace quorate::backup
