@@ -94,17 +94,11 @@ void warn_about(const kv::StoreLosses& losses, const std::string& damage) {
   if (!losses.revisions.empty()) {
     fmt::print(stderr,
                "WARNING: the keys of these changes may be missing, have older values, or be back "
-               "after a\ndeletion. Later transactions may have taken another branch than on the "
-               "member.\n");
-  }
-  if (losses.log) {
-    fmt::print(stderr,
-               "WARNING: the newest writes are missing, because the store has lost its position in "
-               "the log, or\na value that a transaction compares. Their keys may be missing, have "
-               "older values, or be back\nafter a deletion.\n");
+               "after a\ndeletion.\n");
   }
   if (losses.leases) {
-    fmt::print(stderr, "WARNING: some leases are lost. Their keys got leases of {} seconds.\n",
+    fmt::print(stderr,
+               "WARNING: some leases are lost. Those that had keys now have a TTL of {} seconds.\n",
                kv::kTtlOfLostLease);
   }
   if (losses.auth) {
@@ -112,6 +106,28 @@ void warn_about(const kv::StoreLosses& losses, const std::string& damage) {
                "WARNING: ALL USERS AND ROLES ARE LOST, AND AUTHENTICATION IS DISABLED. If the "
                "cluster used\nthem, create them again before clients can reach the restored "
                "member.\n");
+  }
+}
+
+void warn_about(const migrate::LogRest& rest) {
+  if (rest.depends_on_losses && rest.entries > 0) {
+    fmt::print(stderr,
+               "WARNING: the newest writes are missing. The last {} entries of the log are left "
+               "out, because the\noutcome of the first one may have depended on lost data. Their "
+               "keys may be missing, have older\nvalues, or be back after a deletion.\n",
+               rest.entries);
+  }
+  if (rest.is_damaged) {
+    fmt::print(stderr,
+               "WARNING: the log is damaged or outdated, so the snapshot may also lack writes that "
+               "this\nmember has received. At least {} entries are left out. `quorate log verify` "
+               "shows the damage.\n",
+               rest.entries);
+  }
+  if (rest.is_damaged || rest.has_auth_changes) {
+    fmt::print(stderr,
+               "WARNING: the missing entries may have enabled authentication, or changed users and "
+               "roles. Check\nthem before clients can reach the restored member.\n");
   }
 }
 
@@ -129,12 +145,7 @@ void warn_about(const migrate::Extracted& extracted) {
         "WARNING: the store is damaged, so the Raft snapshot and the log were used instead: {}\n",
         extracted.store_damage);
   }
-  if (!extracted.has_whole_log) {
-    fmt::print(
-        stderr,
-        "WARNING: the log is damaged or outdated, so the snapshot may also lack writes that this\n"
-        "member has received. `quorate log verify` shows the damage.\n");
-  }
+  warn_about(extracted.rest);
   if (extracted.has_corrupt_alarm) {
     fmt::print(stderr,
                "WARNING: the alarm CORRUPT is active, so this member may have wrong data.\n");
@@ -156,6 +167,9 @@ int extract(const ExtractArguments& arguments) {
       "extracted revision {} with {} {} into {}; its last log entry has term {} and index {}\n",
       extracted->revision, extracted->keys, extracted->keys == 1 ? "key" : "keys", arguments.file,
       extracted->last.term.value(), extracted->last.index.value());
+  fmt::print("log entries left out: {}{}; authentication is {}\n", extracted->rest.entries,
+             extracted->rest.is_damaged ? " or more" : "",
+             extracted->has_auth ? "enabled" : "disabled");
   return 0;
 }
 

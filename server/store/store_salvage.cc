@@ -1,6 +1,7 @@
 #include "server/store/store_salvage.h"
 
 #include <algorithm>
+#include <concepts>
 #include <map>
 #include <utility>
 #include <variant>
@@ -163,7 +164,7 @@ class Salvage {
     };
     const auto lost = is_lost(read_all());
     QUORATE_RETURN_IF_ERROR(lost);
-    losses_.log = *lost;
+    losses_.position = *lost;
     if (*lost) {
       return {};
     }
@@ -181,6 +182,7 @@ class Salvage {
     for (const std::int64_t id : leases.all()) {
       metadata_.leases[id] = *leases.find(id);
     }
+    losses_.leases = *lost_leases;
     // Incomplete users and roles could lock everyone out, so any damage drops all of them.
     losses_.auth = *lost_auth;
     metadata_.auth = losses_.auth ? Auth{unused}.rules() : auth.rules();
@@ -309,19 +311,73 @@ Compare is_placeholder(std::string_view key) {
   return compare;
 }
 
-bool compares_value_of(const TxnRequest& txn, std::string_view key) {
-  const auto is_of_value = [key](const Compare& compare) {
-    return compare.target == CompareTarget::kValue &&
-           KeyRange{compare.key, compare.range_end}.contains(key);
-  };
-  const auto does_so_too = [key](const RequestOp& op) {
-    const auto* const nested = std::get_if<TxnRequest>(&op.request);
-    return nested != nullptr && compares_value_of(*nested, key);
-  };
-  return std::ranges::any_of(txn.compare, is_of_value) ||
-         std::ranges::any_of(txn.success, does_so_too) ||
-         std::ranges::any_of(txn.failure, does_so_too);
-}
+template <class T, class... Candidates>
+concept OneOf = (std::same_as<T, Candidates> || ...);
+
+template <class T>
+concept AuthChange =
+    OneOf<T, AuthEnableRequest, AuthDisableRequest, UserAddRequest, UserDeleteRequest,
+          UserChangePasswordRequest, UserGrantRoleRequest, UserRevokeRoleRequest, RoleAddRequest,
+          RoleDeleteRequest, RoleGrantPermissionRequest, RoleRevokePermissionRequest>;
+
+// Returns for each kind of request whether its effect depends on something that is lost. If changes
+// of unknown keys are lost, no key's state is certain, nor which keys a lease has.
+class LostInputs {
+ public:
+  LostInputs(Store& store, const StoreLosses& losses)
+      : store_(store), losses_(losses), has_unknown_keys_(!losses.revisions.empty()) {}
+
+  Result<bool> operator()(const PutRequest& put) const {
+    const bool needs_keys = put.lease != 0 || put.ignore_value || put.ignore_lease;
+    return (needs_keys && has_unknown_keys_) ||
+           (put.lease != 0 && losses_.leases && store_.leases().find(put.lease) == nullptr);
+  }
+  // A read of the history, which the salvaged store lacks, would make its transaction fail.
+  Result<bool> operator()(const RangeRequest& range) const { return range.revision > 0; }
+  Result<bool> operator()(const TxnRequest& txn) const {
+    for (const Compare& compare : txn.compare) {
+      if (auto found = compares_lost_data(compare); !found || *found) {
+        return found;
+      }
+    }
+    for (const auto* branch : {&txn.success, &txn.failure}) {
+      for (const RequestOp& op : *branch) {
+        if (auto found = std::visit(*this, op.request); !found || *found) {
+          return found;
+        }
+      }
+    }
+    return false;
+  }
+  Result<bool> operator()(const LeaseRevokeRequest& /*revoke*/) const { return has_unknown_keys_; }
+  template <class Other>
+  Result<bool> operator()(const Other& /*request*/) const {
+    return AuthChange<Other> && losses_.auth;
+  }
+
+ private:
+  [[nodiscard]] Result<bool> compares_lost_data(const Compare& compare) const {
+    Caller caller;
+    caller.server = true;
+    for (const std::string& key : losses_.keys) {
+      if (compare.target == CompareTarget::kValue &&
+          KeyRange{compare.key, compare.range_end}.contains(key)) {
+        const auto outcome = store_.range(caller, RangeRequest{.key = key, .range_end = {}});
+        QUORATE_RETURN_IF_ERROR(outcome);
+        const auto* const found = std::get_if<RangeResponse>(&outcome->response);
+        if (found == nullptr ||
+            (!found->kvs.empty() && found->kvs.front().value.text() == kPlaceholder)) {
+          return true;
+        }
+      }
+    }
+    return has_unknown_keys_;
+  }
+
+  Store& store_;
+  const StoreLosses& losses_;
+  const bool has_unknown_keys_;
+};
 
 }  // namespace
 
@@ -329,27 +385,20 @@ Result<StoreLosses> salvage_store(const EngineReader& damaged, StorageEngine& in
   return Salvage{damaged, into}.run();
 }
 
-Result<bool> compares_lost_value(Store& store, const StoreLosses& losses,
-                                 std::string_view command) {
+Result<bool> depends_on_losses(Store& store, const StoreLosses& losses, std::string_view command) {
   const auto decoded = decode_command(command);
-  const auto* const txn = decoded ? std::get_if<TxnRequest>(&decoded->request) : nullptr;
-  if (txn == nullptr) {
-    return false;
+  if (!decoded) {
+    return losses.position;
   }
-  Caller caller;
-  caller.server = true;
-  for (const std::string& key : losses.keys) {
-    if (compares_value_of(*txn, key)) {
-      const auto outcome = store.range(caller, RangeRequest{.key = key, .range_end = {}});
-      QUORATE_RETURN_IF_ERROR(outcome);
-      QUORATE_ASSERT(outcome->refusal == StoreRefusal::kNone);
-      const auto& pairs = std::get<RangeResponse>(outcome->response).kvs;
-      if (!pairs.empty() && pairs.front().value.text() == kPlaceholder) {
-        return true;
-      }
-    }
+  if (losses.position || (losses.auth && !decoded->caller.server)) {
+    return true;
   }
-  return false;
+  return std::visit(LostInputs{store, losses}, decoded->request);
+}
+
+bool changes_auth(std::string_view command) {
+  const auto decoded = decode_command(command);
+  return decoded && std::visit([]<class T>(const T&) { return AuthChange<T>; }, decoded->request);
 }
 
 Result<void> remove_placeholders(Store& store, StoreLosses& losses) {

@@ -3,7 +3,7 @@
 // The new store has the newest value of each key, but no history, because watches could not notice
 // the holes in it. A key whose value is lost first gets a placeholder with its old revisions. So
 // the transactions in the rest of the log take the same branches as they did on the member, unless
-// they compare this value.
+// they compare this value. The log is applied up to the first command that reads anything lost.
 #pragma once
 
 #include <cstdint>
@@ -32,20 +32,20 @@ struct StoreLosses {
   // Changes of unknown keys may be lost in these revisions. Such a key is missing, has an older
   // value, or exists although it was deleted.
   std::vector<Revisions> revisions;
-  bool auth = false;    // all users and roles are lost, and authentication is disabled
-  bool leases = false;  // the TTLs of some leases are lost
-  // The rest of the log cannot be applied. The store has lost its position in the log, or a value
-  // that a transaction compares.
-  bool log = false;
+  bool auth = false;      // all users and roles are lost, and authentication is disabled
+  bool leases = false;    // some leases are lost, or at least their TTLs
+  bool position = false;  // it is unknown which entries of the log the store contains
 };
 
 // Copies what can be read into an engine that a Store can then open. It needs about 100 bytes of
 // memory for each key. Requires: `into` is open and empty.
 Result<StoreLosses> salvage_store(const EngineReader& damaged, StorageEngine& into);
 
-// Returns whether the command is a transaction that compares a lost value. The result of this
-// comparison is unknown, so the caller must stop applying the log before this command.
-Result<bool> compares_lost_value(Store& store, const StoreLosses& losses, std::string_view command);
+// Returns whether the member may have decided this command by something that the salvaged store
+// lacks. The log also contains refused commands, so the caller must stop before such a command.
+Result<bool> depends_on_losses(Store& store, const StoreLosses& losses, std::string_view command);
+// Returns whether the command may change users, roles, or whether authentication is enabled.
+[[nodiscard]] bool changes_auth(std::string_view command);
 
 // Deletes the placeholders from the salvaged store, and compacts it. Keys that a later command has
 // overwritten or deleted are removed from `losses`.

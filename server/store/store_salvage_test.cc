@@ -69,11 +69,11 @@ class StoreSalvage : public testing::Test, public StoreFixture {
     saved.crash();
     for (const Request& request : log) {
       const std::string command = encode(StoreCommand{{}, request});
-      if (compares_lost_value(saved.store(), losses, command).value()) {
-        losses.log = true;
+      if (depends_on_losses(saved.store(), losses, command).value()) {
         break;
       }
       saved.apply(request);
+      ++applied;
     }
     EXPECT_TRUE(remove_placeholders(saved.store(), losses));
     return losses;
@@ -91,6 +91,7 @@ class StoreSalvage : public testing::Test, public StoreFixture {
                  }},
       "image");
   StoreFixture saved;
+  int applied = 0;  // the commands of the log
 };
 
 TEST_F(StoreSalvage, AnIntactStoreLosesOnlyItsHistory) {
@@ -101,7 +102,7 @@ TEST_F(StoreSalvage, AnIntactStoreLosesOnlyItsHistory) {
   const StoreLosses losses = salvage();
   EXPECT_THAT(losses.keys, IsEmpty());
   EXPECT_THAT(losses.revisions, IsEmpty());
-  EXPECT_FALSE(losses.auth || losses.leases || losses.log);
+  EXPECT_FALSE(losses.auth || losses.leases || losses.position);
   EXPECT_TRUE(saved.range(all()).response == range(all()).response);
   EXPECT_EQ(saved.store().keys().compacted(), revision());
   EXPECT_EQ(saved.store().leases().find(7)->granted_ttl, 60);
@@ -182,10 +183,49 @@ TEST_F(StoreSalvage, TheLogEndsBeforeATransactionThatComparesALostValue) {
     return TxnRequest{{has_value}, {}, {{DeleteRangeRequest{.key = "k5", .range_end = {}}}}};
   };
   const TxnRequest nested{{}, {{deletes_k5_unless("k1", "first")}}, {}};
-  EXPECT_TRUE(salvage({PutRequest{"k0", "second"}, deletes_k5_unless("k0", "second"),
-                       deletes_k5_unless("k2", "first"), PutRequest{"k2", "second"}, nested})
-                  .log);
+  salvage({PutRequest{"k0", "second"}, deletes_k5_unless("k0", "second"),
+           deletes_k5_unless("k2", "first"), PutRequest{"k2", "second"}, nested});
+  EXPECT_EQ(applied, 4);
   EXPECT_THAT(saved.pairs(all()), testing::IsSupersetOf({"k2=second", "k5=first"}));
+}
+
+TEST_F(StoreSalvage, WithoutTheUsersNoCommandOfAClientIsApplied) {
+  apply(RoleAddRequest{"reader"});
+  const StoreLosses losses{.keys = {}, .revisions = {}, .auth = true};
+  const auto depends = [&](const Caller& caller, const Request& request) {
+    return depends_on_losses(store(), losses, encode(StoreCommand{caller, request})).value();
+  };
+  const Caller server{.server = true, .user = {}};
+  EXPECT_TRUE(depends({.user = "guest"}, DeleteRangeRequest{.key = "k", .range_end = "l"}));
+  EXPECT_TRUE(depends(server, AuthEnableRequest{}));
+  EXPECT_FALSE(depends(server, LeaseRevokeRequest{7}));
+}
+
+TEST_F(StoreSalvage, TheLogEndsBeforeAPutWithALeaseThatMayBeLost) {
+  apply(LeaseGrantRequest{7, 60});
+  damaged.blocks = {{std::string(1, kLeaseSpace), std::string(1, kLeaseSpace + 1)}};
+  EXPECT_TRUE(salvage({LeaseGrantRequest{8, 60}, PutRequest{"a", "v", 8}, PutRequest{"b", "v", 7},
+                       PutRequest{"c", "v"}})
+                  .leases);
+  EXPECT_EQ(applied, 2);
+}
+
+TEST_F(StoreSalvage, AfterTheLossOfUnknownKeysTheLogEndsBeforeAnyComparison) {
+  erase("k2");
+  put("k3", "second");
+  damage({revision() - 1, 0}, {revision() - 1, 0});
+  damage_summaries();
+  Compare is_absent;
+  is_absent.key = "k2";
+  salvage({PutRequest{"a", "v"}, DeleteRangeRequest{.key = "k4", .range_end = {}},
+           TxnRequest{{is_absent}, {}, {{DeleteRangeRequest{.key = "k", .range_end = "l"}}}}});
+  EXPECT_EQ(applied, 2);
+}
+
+TEST_F(StoreSalvage, TheLogEndsBeforeATransactionThatReadsTheHistory) {
+  const RangeRequest old{.key = "k1", .range_end = {}, .revision = 5};
+  salvage({PutRequest{"a", "v"}, TxnRequest{{}, {{old}, {PutRequest{"b", "v"}}}, {}}});
+  EXPECT_EQ(applied, 1);
 }
 
 TEST_F(StoreSalvage, TheLossOfUsersLeasesAndThePositionIsReported) {
@@ -194,7 +234,7 @@ TEST_F(StoreSalvage, TheLossOfUsersLeasesAndThePositionIsReported) {
   put("k1", "second", 7);
   damaged.blocks = {{"!", "q"}};
   const StoreLosses losses = salvage();
-  EXPECT_TRUE(losses.auth && losses.leases && losses.log);
+  EXPECT_TRUE(losses.auth && losses.leases && losses.position);
   EXPECT_EQ(saved.pairs(all()), pairs(all()));
   EXPECT_EQ(saved.revision(), revision());
   EXPECT_EQ(saved.store().leases().find(7)->granted_ttl, kTtlOfLostLease);

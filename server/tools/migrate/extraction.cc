@@ -92,7 +92,8 @@ Result<Extracted> write_store(env::Files& files, const Result<ReplayedStore>& re
   return Extracted{.revision = view->revision,
                    .keys = store.keys().live_keys(),
                    .last = replayed->last,
-                   .has_whole_log = replayed->has_whole_log,
+                   .rest = replayed->rest,
+                   .has_auth = store.auth().enabled(),
                    .has_corrupt_alarm = store.settings().is_active(kv::AlarmKind::kCorrupt)};
 }
 
@@ -115,9 +116,8 @@ Result<Extracted> write_intact_keys(env::Files& files, Source& source, const Wor
   QUORATE_RETURN_IF_ERROR(env::remove_all(files, work.store()));
   auto losses = salvage_store_copy(source.store, work.store());
   QUORATE_RETURN_IF_ERROR(losses);
-  const auto replayed = source.member && !losses->log
-                            ? source.member->replay(work.store(), &*losses)
-                            : open_store_copy(work.store());
+  const auto replayed =
+      source.member ? source.member->replay(work.store(), &*losses) : open_store_copy(work.store());
   QUORATE_RETURN_IF_ERROR(replayed);
   const bool has_corrupt_alarm = replayed->store->settings().is_active(kv::AlarmKind::kCorrupt);
   QUORATE_RETURN_IF_ERROR(kv::remove_placeholders(*replayed->store, *losses));

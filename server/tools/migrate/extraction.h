@@ -13,14 +13,16 @@
 #include "server/etcd_snapshot/progress.h"
 #include "server/store/store_salvage.h"
 #include "server/tools/migrate/directory.h"
+#include "server/tools/migrate/stopped_member.h"
 
 namespace quorate::migrate {
 
 struct Extracted {
   std::int64_t revision = 0;
   std::size_t keys = 0;
-  LogPosition last;            // the last entry that the snapshot contains
-  bool has_whole_log = false;  // false if damage to the log may hide later entries
+  LogPosition last;  // the last entry that the snapshot contains
+  LogRest rest;
+  bool has_auth = false;
   bool has_corrupt_alarm = false;
   std::string store_damage = {};               // empty if the store was intact
   std::optional<kv::StoreLosses> losses = {};  // set if damaged parts were left out

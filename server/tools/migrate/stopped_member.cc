@@ -1,5 +1,6 @@
 #include "server/tools/migrate/stopped_member.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <utility>
 
@@ -128,7 +129,7 @@ Result<ReplayedStore> open_store_copy(const std::string& scratch) {
   QUORATE_RETURN_IF_ERROR(position);
   const auto applied = decode_applied_state(*position);
   QUORATE_RETURN_IF_ERROR(applied);
-  return ReplayedStore{std::move(copy), applied->last, /*has_whole_log=*/true};
+  return ReplayedStore{std::move(copy), applied->last};
 }
 
 Result<StoppedMember> StoppedMember::open(env::Files& files, const MemberPaths& paths) {
@@ -178,7 +179,7 @@ MemberState StoppedMember::state() const {
 Result<std::unique_ptr<kv::Store>> StoppedMember::complete_store(const std::string& scratch) {
   auto replayed = copy_and_replay(scratch);
   QUORATE_RETURN_IF_ERROR(replayed);
-  if (!replayed->has_whole_log) {
+  if (replayed->rest.is_damaged) {
     return damaged_log(paths_);
   }
   return std::move(replayed->store);
@@ -191,13 +192,15 @@ Result<ReplayedStore> StoppedMember::copy_and_replay(const std::string& scratch)
   return replay(scratch);
 }
 
-Result<ReplayedStore> StoppedMember::replay(const std::string& scratch, kv::StoreLosses* losses) {
+Result<ReplayedStore> StoppedMember::replay(const std::string& scratch,
+                                            const kv::StoreLosses* losses) {
   auto store = std::make_unique<kv::Store>(server::engine_for_restore(scratch));
   const auto position = store->open();
   QUORATE_RETURN_IF_ERROR(position);
   auto applied = decode_applied_state(*position);
   QUORATE_RETURN_IF_ERROR(applied);
-  if (group_.snapshot && applied->last.index < group_.base.index) {
+  const bool has_position = losses == nullptr || !losses->position;
+  if (group_.snapshot && applied->last.index < group_.base.index && has_position) {
     applied = *group_.snapshot;
     QUORATE_RETURN_IF_ERROR(install_snapshot(*store, scratch));
   }
@@ -225,40 +228,55 @@ Result<void> StoppedMember::install_snapshot(kv::Store& store, const std::string
   return store.restore(copy, "");
 }
 
-Result<void> StoppedMember::apply_log(ReplayedStore& replayed, kv::StoreLosses* losses) {
+// Reads the log to its end, also after the last entry that it can apply.
+Result<void> StoppedMember::apply_log(ReplayedStore& replayed, const kv::StoreLosses* losses) {
   constexpr std::uint64_t kBatchBytes = std::uint64_t{4} << 20U;
-  LogPosition& last = replayed.last;
+  LogRest& rest = replayed.rest;
+  rest.depends_on_losses = losses != nullptr && losses->position;
   // A damaged or outdated log can lack the store's last entry. Its later entries are then stale.
-  if (log_->term_at(kStoreGroup, last.index) != last.term) {
-    return {};
-  }
-  while (last.index < group_.last) {
-    const auto read = log_->read(kStoreGroup, last.index.next(), group_.last, kBatchBytes);
+  rest.is_damaged = !rest.depends_on_losses &&
+                    log_->term_at(kStoreGroup, replayed.last.index) != replayed.last.term;
+  for (Index last = std::max(replayed.last.index, group_.base.index); last < group_.last;) {
+    const auto read = log_->read(kStoreGroup, last.next(), group_.last, kBatchBytes);
     QUORATE_RETURN_IF_ERROR(read);
     for (const Entry& entry : read->entries) {
-      if (entry.kind == EntryKind::kCommand) {
-        const std::string_view command = entry.payload.text();
-        const Result<bool> stops =
-            losses != nullptr ? kv::compares_lost_value(*replayed.store, *losses, command) : false;
-        QUORATE_RETURN_IF_ERROR(stops);
-        if (*stops) {
-          losses->log = true;
-          replayed.has_whole_log = !has_unknown_losses_;
-          return {};
-        }
-        // A batch of many commands could have changes that do not fit into memory.
-        std::vector<kv::StoreOutcome> outcomes;
-        QUORATE_RETURN_IF_ERROR(replayed.store->execute_batch({&command, 1}, "", outcomes));
-      } else if (entry.kind == EntryKind::kConfiguration) {
-        configuration_ = Configuration::decode(entry.payload).value();
-      }
-      last = entry.position();
+      QUORATE_RETURN_IF_ERROR(apply_entry(entry, replayed, losses));
+      last = last.next();
     }
     if (read->lost) {
-      return {};
+      rest.is_damaged = true;
+      ++rest.entries;
+      last = last.next();
     }
   }
-  replayed.has_whole_log = !has_unknown_losses_;
+  rest.is_damaged = rest.is_damaged || has_unknown_losses_;
+  return {};
+}
+
+// Applies the entry, or adds it to the rest.
+Result<void> StoppedMember::apply_entry(const Entry& entry, ReplayedStore& replayed,
+                                        const kv::StoreLosses* losses) {
+  LogRest& rest = replayed.rest;
+  const bool is_command = entry.kind == EntryKind::kCommand;
+  const std::string_view command = entry.payload.text();
+  if (is_command && losses != nullptr && !rest.is_damaged && !rest.depends_on_losses) {
+    const auto depends = kv::depends_on_losses(*replayed.store, *losses, command);
+    QUORATE_RETURN_IF_ERROR(depends);
+    rest.depends_on_losses = *depends;
+  }
+  if (rest.is_damaged || rest.depends_on_losses) {
+    ++rest.entries;
+    rest.has_auth_changes = rest.has_auth_changes || (is_command && kv::changes_auth(command));
+    return {};
+  }
+  if (is_command) {
+    // A batch of many commands could have changes that do not fit into memory.
+    std::vector<kv::StoreOutcome> outcomes;
+    QUORATE_RETURN_IF_ERROR(replayed.store->execute_batch({&command, 1}, "", outcomes));
+  } else if (entry.kind == EntryKind::kConfiguration) {
+    configuration_ = Configuration::decode(entry.payload).value();
+  }
+  replayed.last = entry.position();
   return {};
 }
 

@@ -16,10 +16,18 @@
 
 namespace quorate::migrate {
 
+// What a replay has not applied.
+struct LogRest {
+  std::uint64_t entries = 0;
+  bool has_auth_changes = false;   // among those that are readable
+  bool depends_on_losses = false;  // see kv::depends_on_losses()
+  bool is_damaged = false;         // so the log may also have had more entries
+};
+
 struct ReplayedStore {
   std::unique_ptr<kv::Store> store;
-  LogPosition last;            // the last entry that the store contains
-  bool has_whole_log = false;  // false if damage to the log may hide later entries
+  LogPosition last;  // the last entry that the store contains
+  LogRest rest = {};
 };
 
 // Copies a store into the new folder `scratch`, mostly with symbolic links.
@@ -41,8 +49,8 @@ class StoppedMember {
   // Applies the log to the store in the folder `scratch`, up to the first lost entry. If that store
   // is older than the log, or if there is none, this function begins with the Raft snapshot. The
   // log does not record which entries are committed, so this includes uncommitted ones, as after an
-  // election. A salvaged store needs its `losses`, in which this function notes an early stop.
-  Result<ReplayedStore> replay(const std::string& scratch, kv::StoreLosses* losses = nullptr);
+  // election. A salvaged store needs its `losses`.
+  Result<ReplayedStore> replay(const std::string& scratch, const kv::StoreLosses* losses = nullptr);
   // Copies the member's store into the new folder `scratch`, and calls replay().
   Result<ReplayedStore> copy_and_replay(const std::string& scratch);
   // Returns the store of copy_and_replay(). Fails if an entry is lost.
@@ -54,7 +62,9 @@ class StoppedMember {
  private:
   StoppedMember() = default;
   Result<void> install_snapshot(kv::Store& store, const std::string& scratch);
-  Result<void> apply_log(ReplayedStore& replayed, kv::StoreLosses* losses);
+  Result<void> apply_log(ReplayedStore& replayed, const kv::StoreLosses* losses);
+  Result<void> apply_entry(const Entry& entry, ReplayedStore& replayed,
+                           const kv::StoreLosses* losses);
 
   std::unique_ptr<env::Files> files_;
   MemberPaths paths_;
