@@ -122,6 +122,8 @@ class StorageEngine : public EngineReader {
   virtual Result<std::optional<Bytes>> persisted(std::string_view key) = 0;
   // Makes all previous writes durable.
   virtual Result<void> flush() = 0;
+  // Does the same in the background, if the engine can.
+  virtual Result<void> begin_flush() { return flush(); }
 
   // Returns the size of the current files, or 0 if it is unknown.
   [[nodiscard]] virtual std::uint64_t file_bytes() const { return 0; }

@@ -387,6 +387,13 @@ Result<std::string> Store::persisted() {
   return position.value() ? std::string{position.value()->text()} : std::string{};
 }
 
+Result<void> Store::begin_flush() {
+  if (const auto begun = engine_->begin_flush(); !begun) {
+    return fail(begun.error());
+  }
+  return {};
+}
+
 Result<void> Store::flush() {
   auto flushed = engine_->flush();
   if (!flushed) {

@@ -129,6 +129,8 @@ class Store final : public StateMachine, public PrefixMachine {
   Result<void> dispute();
   // Records durably that the other members have confirmed the content of this store.
   Result<void> confirm();
+  // Begins flush(), without waiting for the disk.
+  Result<void> begin_flush();
   // Removes obsolete changes (compaction_cleanup.h). Returns true if there are more.
   Result<bool> clean(std::size_t budget);
   // Returns a function that frees the disk space of removed changes. Another thread may run it.

@@ -329,16 +329,51 @@ void Database::renew_oldest_snapshot() {
 
 Result<void> Database::flush() {
   const FlushRate::FullSpeed full_speed{*flush_rate_};
+  return switch_and_flush(/*waits=*/true);
+}
+
+Result<void> Database::begin_flush() { return switch_and_flush(/*waits=*/false); }
+
+Result<void> Database::switch_and_flush(bool waits) {
   checkpointer_->wait();
   const MutexLock lock{write_mutex_};
-  // Without allow_write_stall, the flush would wait for compactions, which may not fit on the disk.
+  overlap_small_table(changes_family_);
+  overlap_small_table(pages_family_);
   rocksdb::FlushOptions options;
+  options.wait = waits;
+  // Without allow_write_stall, the flush would wait for compactions, which may not fit on the disk.
   options.allow_write_stall = true;
   const rocksdb::Status status = database_->Flush(options, families());
-  if (!status.ok()) {
+  // TryAgain means that RocksDB has stopped all writes, because it is flushing already.
+  if (!status.ok() && (waits || !status.IsTryAgain())) {
     return failed("cannot flush", status);
   }
   return {};
+}
+
+// The keys of these families arrive in order, and RocksDB never merges tables that do not overlap.
+// So the timed flushes of a quiet member would leave hundreds of tiny tables a day. This function
+// writes the last entry of a small table again, so that the next table overlaps it.
+void Database::overlap_small_table(rocksdb::ColumnFamilyHandle* family) {
+  constexpr std::uint64_t kSmallTableBytes = std::uint64_t{4} << 20U;
+  std::uint64_t unflushed = 0;
+  database_->GetIntProperty(family, rocksdb::DB::Properties::kNumEntriesActiveMemTable, &unflushed);
+  if (unflushed == 0) {
+    return;
+  }
+  rocksdb::ColumnFamilyMetaData tables;
+  database_->GetColumnFamilyMetaData(family, &tables);
+  const rocksdb::SstFileMetaData* last = nullptr;
+  for (const rocksdb::LevelMetaData& level : tables.levels) {
+    for (const rocksdb::SstFileMetaData& table : level.files) {
+      last = last == nullptr || table.largestkey > last->largestkey ? &table : last;
+    }
+  }
+  std::string value;
+  if (last != nullptr && last->size < kSmallTableBytes &&
+      database_->Get({}, family, last->largestkey, &value).ok()) {
+    database_->Put(without_log(), family, last->largestkey, value).PermitUncheckedError();
+  }
 }
 
 std::uint64_t Database::file_bytes() const {

@@ -67,6 +67,8 @@ class Database {
   // requested through `stop_token`.
   Result<void> write(const EngineBatch& batch);
   Result<void> flush();
+  // Switches the write buffers, which RocksDB then flushes at its usual rate.
+  Result<void> begin_flush();
   // Returns the size of the current tables of changes.
   [[nodiscard]] std::uint64_t file_bytes() const;
   // Rewrites all files to free the space of removed keys. This takes long. Any thread may call it.
@@ -105,6 +107,8 @@ class Database {
   [[nodiscard]] std::vector<rocksdb::ColumnFamilyHandle*> families() const {
     return {default_family_, changes_family_, pages_family_};
   }
+  Result<void> switch_and_flush(bool waits);
+  void overlap_small_table(rocksdb::ColumnFamilyHandle* family) QUORATE_REQUIRES(write_mutex_);
   void protect_checkpoint();
   void append_cached(const rocksdb::ReadOptions& options, std::span<const std::string> keys,
                      std::vector<std::optional<Bytes>>& values) const;

@@ -243,6 +243,8 @@ Result<std::optional<Bytes>> RocksEngine::persisted(std::string_view key) {
 
 Result<void> RocksEngine::flush() { return database_->flush(); }
 
+Result<void> RocksEngine::begin_flush() { return database_->begin_flush(); }
+
 StorageEngine::Shrink RocksEngine::shrink() {
   return
       [database = database_](std::atomic<bool>& cancelled) { return database->shrink(cancelled); };

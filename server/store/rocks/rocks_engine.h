@@ -53,6 +53,7 @@ class RocksEngine : public StorageEngine {
   Result<std::shared_ptr<const EngineReader>> view() override;
   Result<std::optional<Bytes>> persisted(std::string_view key) override;
   Result<void> flush() override;
+  Result<void> begin_flush() override;
   [[nodiscard]] std::uint64_t file_bytes() const override { return database_->file_bytes(); }
   Shrink shrink() override;
   Result<std::function<Result<void>()>> checkpoint(const std::string& folder) override;

@@ -18,6 +18,7 @@
 
 #include "env/posix/descriptor.h"
 #include "server/store/differential_test.h"
+#include "server/store/record_format.h"
 #include "server/store/rocks/crashing_disk_test.h"
 #include "server/store/rocks/rocks_fixture_test.h"
 
@@ -58,6 +59,33 @@ TEST(RocksEngine, KeepsFlushedWritesAndLosesTheOthers) {
   RocksEngine again{location / "map"};
   ASSERT_TRUE(again.open().has_value());
   EXPECT_EQ(value_of(again.get("a")), "1");
+}
+
+TEST(RocksEngine, AFlushInTheBackgroundMakesTheEarlierWritesDurable) {
+  const TestFolder location;
+  RocksEngine engine{location / "map"};
+  ASSERT_TRUE(engine.open() && engine.write(batch_of("a", "1")) && engine.begin_flush());
+  while (value_of(engine.persisted("a")) != "1") {
+    std::this_thread::yield();
+  }
+}
+
+TEST(RocksEngine, ManySmallFlushesLeaveFewTables) {
+  constexpr std::int64_t kFlushes = 100;
+  const TestFolder location;
+  RocksEngine engine{location / "map"};
+  ASSERT_TRUE(engine.open());
+  for (std::int64_t revision = 1; revision <= kFlushes; ++revision) {
+    ASSERT_TRUE(engine.write(batch_of(change_key({revision, 0}), "value")) && engine.flush());
+  }
+  std::int64_t found = 0;
+  ASSERT_TRUE(engine.scan(change_key({}), page_key({}), [&](auto, auto) { return ++found > 0; }));
+  EXPECT_EQ(found, kFlushes);
+  std::size_t tables = 0;
+  for (const auto& file : fs::recursive_directory_iterator{location / "map"}) {
+    tables += file.path().extension() == ".sst" ? 1U : 0U;
+  }
+  EXPECT_LT(tables, 50U) << "RocksDB stops all writes before 37 tables wait for a merge";
 }
 
 void evict_from_page_cache(const std::string& folder) {
