@@ -33,6 +33,8 @@ class PeerNetwork final : public DriverPeers {
   }
   void set_addresses(const Members& members) override;
   void retire_peer(NodeId node) override;
+  // Returns null while there is no transport.
+  [[nodiscard]] PeerTransport* transport() const { return transport_.get(); }
 
  private:
   void open_transport();

@@ -70,6 +70,7 @@ struct Runtime::Parts {
   [[nodiscard]] LoggedAddresses logged_addresses(GroupId group) const;
   Result<std::string> answer_discovery(const Bytes& question) const;
   void refuse_as_busy(std::function<void()> refuse);
+  void with_transport(std::function<void(PeerTransport&)> action);
   [[nodiscard]] Instant deadline(std::optional<Duration> timeout = {}) {
     return env.now() + timeout.value_or(options.deadline);
   }
@@ -82,6 +83,7 @@ struct Runtime::Parts {
   DriverInbox inbox{options.limits};
   WorkerActors workers;
   ReplicaStarter starter;
+  std::map<NodeId, env::Address> accepted_addresses;
   PeerNetwork network;
   RaftDriver driver;
   std::unique_ptr<env::Actor> actor;  // runs the network and the driver
@@ -144,6 +146,7 @@ Result<std::unique_ptr<PeerTransport>> Runtime::Parts::open_transport() {
     return answer_discovery(request);
   };
   settings.on_refusal = options.on_refusal;
+  settings.on_unregistered_address = options.on_unregistered_address;
   if (const auto group = options.group_with_addresses) {
     settings.logged_addresses = [this, group] { return logged_addresses(*group); };
   }
@@ -159,7 +162,17 @@ LoggedAddresses Runtime::Parts::logged_addresses(GroupId group) const {
   if (replica == nullptr || replica->poisoned()) {
     return {};
   }
-  return {Members::of(replica->raft().configuration()), replica->raft().basic_status().last};
+  return {Members::of(replica->raft().configuration()), replica->raft().basic_status().last,
+          accepted_addresses};
+}
+
+// Runs `action` on the driver's actor, unless the transport has failed to open.
+void Runtime::Parts::with_transport(std::function<void(PeerTransport&)> action) {
+  inbox.post(CallFunction{[this, action = std::move(action)] {
+    if (PeerTransport* transport = network.transport()) {
+      action(*transport);
+    }
+  }});
 }
 
 Result<std::string> Runtime::Parts::answer_discovery(const Bytes& question) const {
@@ -432,6 +445,40 @@ std::uint32_t Runtime::available_version(GroupId group) const {
 }
 
 void Runtime::stop(std::function<void()> done) { parts_->inbox.post(StopDriver{std::move(done)}); }
+
+void Runtime::read_after_stop(GroupId group, ResultCallback reader) {
+  parts_->inbox.post(CallFunction{[&parts = *parts_, group, reader = std::move(reader)] {
+    const Replica* replica = parts.driver.find(group);
+    if (replica == nullptr || replica->fence_reason() != nullptr) {
+      reader(refused(Refusal::kShutDown, "the replica does not run"), nullptr);
+    } else {
+      parts.workers.applier().put({group, RunQuery{reader}});
+    }
+  }});
+}
+
+void Runtime::advertise(env::Address address) {
+  parts_->with_transport(
+      [address = std::move(address)](PeerTransport& transport) { transport.advertise(address); });
+}
+
+void Runtime::accept_address(NodeId node, std::optional<env::Address> address) {
+  parts_->with_transport(
+      [&parts = *parts_, node, address = std::move(address)](PeerTransport& transport) {
+        if (!address) {
+          parts.accepted_addresses.erase(node);
+          return;
+        }
+        parts.accepted_addresses[node] = *address;
+        if (node != parts.options.id) {
+          transport.set_address(node, *address);
+        }
+      });
+}
+
+void Runtime::disconnect(NodeId node) {
+  parts_->with_transport([node](PeerTransport& transport) { transport.disconnect(node); });
+}
 
 const std::vector<GroupId>& Runtime::groups() const { return parts_->storage.groups; }
 

@@ -111,6 +111,18 @@ class Runtime final : public PeerRequests {
   void delete_spare_segments();
   // Hands leadership over if possible, stops all groups, and completes all requests.
   void stop(std::function<void()> done);
+  // Calls `reader` like a local read, after the waiting entries are applied. Requires: stop() has
+  // called `done`.
+  void read_after_stop(GroupId group, ResultCallback reader);
+
+  // ---- Exceptions from RuntimeOptions::group_with_addresses
+
+  // Changes the address that this node reports to others.
+  void advertise(env::Address address);
+  // Dials and accepts `node` also at this address, until a call with nullopt.
+  void accept_address(NodeId node, std::optional<env::Address> address);
+  // Closes the connections with a node, so that its address is checked again.
+  void disconnect(NodeId node);
 
   // Returns the groups that were in the directory at the start.
   [[nodiscard]] const std::vector<GroupId>& groups() const;

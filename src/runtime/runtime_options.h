@@ -81,6 +81,9 @@ struct RuntimeOptions {
   // Called on the event loop with the address of a node that may belong to another cluster: it has
   // not admitted this node, or it has called this node with other ids. May be empty.
   std::function<void(const env::Address&)> on_refusal;
+  // Called on the event loop if a connection is refused, because a node is at an address that the
+  // log of `group_with_addresses` does not list. This can be the node itself. May be empty.
+  std::function<void(NodeId, const env::Address&)> on_unregistered_address;
 };
 
 }  // namespace quorate

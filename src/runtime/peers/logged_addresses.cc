@@ -26,7 +26,9 @@ LogPosition LoggedAddresses::proof_for(const net::Hello& own) const {
 Result<void> LoggedAddresses::check(NodeId node, const std::string& address,
                                     const LogPosition& proof) const {
   const Location* const member = members.find(node);
-  if (member == nullptr || is_at(member, address) || !raft::at_least_as_up_to_date(last, proof)) {
+  const bool is_accepted = accepted.contains(node) && describe(accepted.at(node)) == address;
+  if (member == nullptr || is_at(member, address) || is_accepted ||
+      !raft::at_least_as_up_to_date(last, proof)) {
     return {};
   }
   return invalid("member " + node_label(node) + " is registered at " + describe(member->address) +

@@ -40,6 +40,19 @@ TEST(LoggedAddresses, ListedAddressesAndUnknownNodesNeedNoProof) {
   EXPECT_TRUE(two_members().check(NodeId{3}, "new:1", {}));
 }
 
+TEST(LoggedAddresses, AnAcceptedAddressPassesForItsNodeButYieldsNoProof) {
+  LoggedAddresses logged = two_members();
+  logged.accepted[kOtherNode] = {"moved", 1};
+  EXPECT_TRUE(logged.check(kOtherNode, "moved:1", {}));
+  EXPECT_FALSE(logged.check(kThisNode, "moved:1", {}));
+  net::Hello hello;
+  hello.from = kThisNode;
+  hello.address = "self:1";
+  hello.to = kOtherNode;
+  hello.to_address = "moved:1";
+  EXPECT_EQ(logged.proof_for(hello), LogPosition{});
+}
+
 TEST(LoggedAddresses, AnotherAddressNeedsTheProofOfANewerLog) {
   const LoggedAddresses logged = two_members();
   EXPECT_THAT(logged.check(kOtherNode, "peer:2", {}).error().message,

@@ -59,6 +59,8 @@ class PeerTransport {
   }
   // Sets the address of this node, which it sends to other nodes when it connects.
   virtual void advertise(const env::Address& /*address*/) {}
+  // Closes the connections to and from a node. Both sides may connect again.
+  virtual void disconnect(NodeId /*node*/) {}
   // Notifies the transport that no group on this node contains `node` any more. The transport still
   // answers that node, but does not try to connect to it forever.
   virtual void retire_peer(NodeId /*node*/) {}

@@ -102,6 +102,19 @@ void TcpPeerTransport::advertise(const env::Address& address) {
   transport_.advertise(describe(address));
 }
 
+void TcpPeerTransport::disconnect(NodeId node) {
+  const std::vector<env::Address> addresses = transport_.addresses_of(node);
+  if (addresses.empty()) {
+    return;
+  }
+  const bool was_connected = transport_.is_connected(node, Channel::kControl);
+  transport_.remove_peer(node);
+  transport_.set_peer(node, addresses);
+  if (was_connected) {
+    disconnected(node, Channel::kControl, invalid("its address is no longer accepted"));
+  }
+}
+
 void TcpPeerTransport::retire_peer(NodeId node) { retired_[node] = env_.now() + kRetirementTime; }
 
 Instant TcpPeerTransport::turn() {
@@ -162,12 +175,23 @@ Result<void> TcpPeerTransport::check_addresses(const net::Hello& peer) {
   if (!settings_.logged_addresses) {
     return {};
   }
-  const LoggedAddresses logged = settings_.logged_addresses();
-  QUORATE_RETURN_IF_ERROR(logged.check(settings_.identity.node, peer.to_address, peer.proof));
+  QUORATE_RETURN_IF_ERROR(check_address(settings_.identity.node, peer.to_address, peer.proof));
   if (const auto own = parse_reported(peer.to_address)) {
     advertise(*own);
   }
-  return logged.check(peer.from, peer.address, peer.proof);
+  return check_address(peer.from, peer.address, peer.proof);
+}
+
+// Reports a refused address, unless a peer has only dialed a former address of this node.
+Result<void> TcpPeerTransport::check_address(NodeId node, const std::string& address,
+                                             const LogPosition& proof) {
+  auto checked = settings_.logged_addresses().check(node, address, proof);
+  const auto refused = checked ? std::nullopt : parse_reported(address);
+  if (refused && settings_.on_unregistered_address &&
+      (node != settings_.identity.node || *refused == settings_.advertised)) {
+    settings_.on_unregistered_address(node, *refused);
+  }
+  return checked;
 }
 
 // Adds the address that a connecting node has reported. A leader may have moved, and this node may
@@ -258,6 +282,10 @@ void TcpPeerTransport::refused(NodeId peer, Channel /*channel*/, const net::Hand
   }
   if (why.reason == net::RefusalReason::kNotAdmitted && settings_.on_refusal) {
     std::ranges::for_each(transport_.addresses_of(peer), settings_.on_refusal);
+  }
+  if (why.reason == net::RefusalReason::kNotAdmitted && settings_.logged_addresses) {
+    // The own address of this node may be the reason.
+    (void)check_address(settings_.identity.node, describe(settings_.advertised), {});
   }
 }
 

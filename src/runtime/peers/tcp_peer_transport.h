@@ -31,8 +31,9 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
     env::Address advertised;                         // the address of this node for others
     // Answers the request of a node that is not a member yet (discovery.h).
     std::function<Result<std::string>(const Bytes& request)> on_discovery_request;
-    std::function<void(const env::Address&)> on_refusal;  // see RuntimeOptions
-    std::function<LoggedAddresses()> logged_addresses;    // empty: nodes may have any address
+    std::function<void(const env::Address&)> on_refusal;                       // see RuntimeOptions
+    std::function<void(NodeId, const env::Address&)> on_unregistered_address;  // the same
+    std::function<LoggedAddresses()> logged_addresses;  // empty: nodes may have any address
   };
   // Opens the ports. Requires: called by `actor`. `known_peers` and `events` outlive the result.
   static Result<std::unique_ptr<PeerTransport>> open(env::Env& env, env::Actor& actor,
@@ -46,6 +47,7 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
   void set_addresses(NodeId node, const std::vector<env::Address>& addresses) override;
   void retire_peer(NodeId node) override;
   void advertise(const env::Address& address) override;
+  void disconnect(NodeId node) override;
   bool send(NodeId to, Channel channel, FrameBody body) override;
   void begin_turn() override { transport_.begin_turn(); }
   Instant turn() override;
@@ -71,6 +73,7 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
 
   Instant remove_retired_peers();
   Result<void> check_addresses(const net::Hello& peer);
+  Result<void> check_address(NodeId node, const std::string& address, const LogPosition& proof);
   void add_reported_address(NodeId peer, const env::Address& address);
   void set_peer_addresses(NodeId node, std::vector<env::Address> candidates);
   void share_known_peers();
