@@ -245,8 +245,12 @@ class ServerProcess final : private MemberHost {
           folders = check_pinned_folders(options_.data_dir, options_.wal_dir, env_.files());
         }
         if (!folders) {
-          member.stop();
+          member.stop(Member::Flush::kNo);
         }
+      }
+      if (store_hangs_) {
+        log_.info("stopped");
+        exit_at_once(log_, exit_code_);
       }
     }
     if (!folders) {
@@ -327,6 +331,7 @@ class ServerProcess final : private MemberHost {
       notify_systemd(log_, "STOPPING=1");
     }
   }
+  void on_store_hangs() override { store_hangs_ = true; }
   void on_stopped(const Result<void>& result) override {
     exit_code_ = result ? 0 : 1;
     ::kill(::getpid(), kWakeSignal);
@@ -338,6 +343,7 @@ class ServerProcess final : private MemberHost {
   std::unique_ptr<TraceFile> trace_file_;
   std::atomic<int> exit_code_{kRunning};
   std::atomic<bool> restarts_ = false;
+  std::atomic<bool> store_hangs_ = false;
   bool has_stop_signal_ = false;
 };
 

@@ -40,6 +40,12 @@ void log_current_exception(Logger& log) {
 
 }  // namespace
 
+void exit_at_once(ServerLog& log, int exit_code) {
+  log.mark_end_of_audit();
+  log.close(kCloseTimeout);
+  std::_Exit(exit_code);
+}
+
 int run_with_log(ServerLog& log, const std::function<int()>& program) {
   log_of_process = &log;
   const std::terminate_handler previous = std::set_terminate(log_and_abort);

@@ -307,6 +307,10 @@ const ServeFlag kFlags[] = {
      reader::text<&O::initial_cluster>},
     {"initial-cluster-state", kSupported, kValue, "new or existing",
      FlagValue{cluster_state, reader::show<&O::initial_cluster_state>}},
+    {"accept-peer-url", kSupported, kValue,
+     "MEMBER-ID=URL,...: accept a member at a peer URL that is not registered, to regain a quorum "
+     "for `member update`",
+     reader::list<&O::accept_peer_urls>},
     {"self-heal", kSupported, kSwitch,
      "with an empty data directory, found or join the cluster, or replace the lost member; "
      "needs --peer-trusted-ca-file, unless the peer port is on loopback or a Unix socket",

@@ -15,7 +15,7 @@ constexpr std::string_view kOverruledPrefix = "overruled-";
 bool is_marker(const std::string& name) {
   constexpr std::array kNames{marker::kRemoved,     marker::kSecondCluster, marker::kRestoredAlone,
                               marker::kIgnoreForce, marker::kStoreFault,    marker::kStoreDisputed,
-                              marker::kStoreRepair};
+                              marker::kStoreRepair, marker::kAcceptedPeers};
   return name.starts_with(kOverruledPrefix) || std::ranges::count(kNames, name) > 0;
 }
 

@@ -32,6 +32,8 @@ inline constexpr const char* kStoreFault = "store-fault";
 inline constexpr const char* kStoreDisputed = "store-disputed";
 // The member has set its store aside, and the new one has not caught up yet.
 inline constexpr const char* kStoreRepair = "store-repair";
+// The flags --accept-peer-url of the last start, and whether they have ended (member/peer_urls.h).
+inline constexpr const char* kAcceptedPeers = "accepted-peers";
 
 }  // namespace marker
 

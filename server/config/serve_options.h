@@ -54,6 +54,7 @@ struct ServeOptions : http::HttpOptions, ServiceSettings {
   std::string initial_cluster;          // default: only this member
   std::string initial_cluster_state = "new";
   bool force_new_cluster = false;
+  std::vector<std::string> accept_peer_urls;  // each is MEMBER-ID=URL
   bool self_heal = false;
   bool slow_leader_handover = true;
   std::string initial_cluster_token = "etcd-cluster";

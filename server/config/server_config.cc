@@ -48,6 +48,26 @@ Result<std::vector<env::Address>> addresses_of(const char* flag, const Urls& url
   return all;
 }
 
+Result<std::map<NodeId, env::Address>> parse_accepted_peers(const std::vector<std::string>& pairs) {
+  std::map<NodeId, env::Address> accepted;
+  for (const std::string& pair : pairs) {
+    const std::size_t equals = pair.find('=');
+    const auto id = parse_integer<std::uint64_t>(std::string_view{pair}.substr(0, equals), 16);
+    if (!id || equals == std::string::npos) {
+      return invalid(
+          fmt::format("--accept-peer-url: '{}' is not MEMBER-ID=URL; the log of a refusing member "
+                      "shows the hexadecimal id",
+                      pair));
+    }
+    const auto address = addresses_of("--accept-peer-url", {pair.substr(equals + 1)});
+    QUORATE_RETURN_IF_ERROR(address);
+    if (!accepted.emplace(NodeId{*id}, address->front()).second) {
+      return invalid(fmt::format("--accept-peer-url: give only one URL for member {:x}", *id));
+    }
+  }
+  return accepted;
+}
+
 // Makes `0.0.0.0` include IPv6, as it does in etcd, unless this machine has no IPv6.
 void include_ipv6(env::Address& at, env::Env& env) {
   if (at.host == "0.0.0.0" && env.can_listen({"::", 0})) {
@@ -582,6 +602,9 @@ Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& e
   config.advertises_urls =
       !config.advertised.empty() &&
       (config.is_first_start || options.given.contains("initial-advertise-peer-urls"));
+  auto accepted = parse_accepted_peers(options.accept_peer_urls);
+  QUORATE_RETURN_IF_ERROR(accepted);
+  config.accepted_peers = std::move(*accepted);
   auto peers = addresses_of("--listen-peer-urls", options.listen_peer_urls);
   QUORATE_RETURN_IF_ERROR(peers);
   config.listen_peers = std::move(*peers);

@@ -42,7 +42,8 @@ struct ServerConfig {
   std::vector<env::Address> advertised;  // under which other members reach this one
   bool advertises_urls =
       false;  // false: a restart without the flag, so `advertised` is its default
-  std::vector<env::Address> listen_peers;  // at least one
+  std::map<NodeId, env::Address> accepted_peers;  // of --accept-peer-url
+  std::vector<env::Address> listen_peers;         // at least one
   std::vector<ListenUrl> listen_clients;
   std::vector<ListenUrl> listen_metrics;
   std::shared_ptr<const tls::Credentials> client_tls;  // null: no listen URL uses TLS

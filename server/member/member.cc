@@ -25,6 +25,11 @@ constexpr Duration kSurveyInterval = std::chrono::milliseconds{250};
 constexpr Duration kGracePeriod = std::chrono::minutes{1};
 // When the member stops, running calls have this much time to complete.
 constexpr Duration kDrainTimeout = std::chrono::seconds{1};
+// The store is flushed this long after a write, so that one damaged entry of the log cannot cost
+// more than the last minutes.
+constexpr Duration kFlushDelay = std::chrono::minutes{5};
+// A stop waits at most this long for the flush of the store.
+constexpr Duration kFlushTimeout = std::chrono::seconds{3};
 // InitialCorruptCheck delays the start by at most this time, and then continues in the background.
 constexpr Duration kKeyCheckTimeout = std::chrono::seconds{30};
 // The member ends if its store does not continue within this time after a full disk has this room.
@@ -77,6 +82,7 @@ Member::Member(env::Env& env, Logger& log, MemberHost& host, ServeOptions option
       key_check_timer_(
           [proceed = while_running(&Member::on_key_check_timeout)](Instant) { proceed(); }),
       drain_timer_([proceed = on_actor(&Member::hand_over)](Instant) { proceed(); }),
+      flush_timer_([proceed = on_actor(&Member::on_flush_timeout)](Instant) { proceed(); }),
       survey_(env_, actor_, log_, options_, config_, tls_.peer_layer(),
               while_running(&Member::on_decision)) {
   std::invoke(while_running(&Member::discover));
@@ -95,6 +101,7 @@ Member::~Member() {
     check_timer_.cancel();
     key_check_timer_.cancel();
     drain_timer_.cancel();
+    flush_timer_.cancel();
     if (backend_) {
       backend_->answer_all();
     }
@@ -311,10 +318,15 @@ Result<void> Member::open_runtime(RuntimeOptions options) {
   options.peer_layer = services_->add_peer_pages(tls_.peer_layer());
   admissions_ =
       std::make_unique<Admissions>(env_, actor_, log_, options_, *backend_, tls_.peer_layer());
-  options.answer_discovery_data = std::bind_front(&Admissions::on_application, admissions_.get());
+  peer_urls_.emplace(env_, actor_, log_, config_, tls_.peer_layer(), *options.advertised);
+  options.answer_discovery_data = [this](const std::string& data) {
+    const std::optional<std::string> answer = peer_urls_->answer(data);
+    return answer ? *answer : admissions_->on_application(data);
+  };
   options.is_state_intact = [this] { return repair_.condition().may_be_source(); };
   options.listening = while_running(&Member::on_listening);
   options.on_refusal = while_running(&Member::on_refusal);
+  options.on_unregistered_address = while_running(&Member::on_unregistered_address);
   // The store can call this function while the member's actor still waits in Runtime::open().
   const auto on_disk_full = [this,
                              react = while_running(&Member::on_store_disk_full)](bool is_full) {
@@ -514,7 +526,9 @@ Result<void> Member::run_checks(const Result<Status>& status) {
     check_log_progress(status->at);
     loop_.post([this, members = status->configuration] { services_->check_store(members); });
     survey_.check_leader(*status, backend_->leader() != kNoNode);
+    peer_urls_->check(status->configuration, *runtime_);
   }
+  flush_store_if_due(backend_->applied_index());
   set_timer(check_timer_, kCheckInterval);
   return {};
 }
@@ -566,6 +580,37 @@ Result<void> Member::on_runtime_event(const NodeEvent& event) {
 Result<void> Member::on_refusal(const env::Address& address) {
   survey_.on_refusal(address);
   return {};
+}
+
+Result<void> Member::on_unregistered_address(NodeId member, const env::Address& address) {
+  const RefusedMember refused{member, describe(env::Url{address, config_.peer_tls != nullptr}),
+                              env_.now()};
+  if (backend_->stats().add_refused(refused)) {
+    log_.warn("a member was refused, because its peer URL is not registered",
+              {{"member", member}, {"peer-url", refused.url}, {"advice", refused.advice()}});
+  }
+  return {};
+}
+
+void Member::flush_store_if_due(Index applied) {
+  if (applied > flushed_) {
+    flush_due_ = std::min<Instant>(flush_due_, env_.now() + kFlushDelay);
+  }
+  if (env_.now() < flush_due_ || !has_room_to_flush()) {
+    return;
+  }
+  flushed_ = applied;
+  flush_due_ = kNever;
+  backend_->read_store(Freshness::kImmediate, [](const rpc::Status& status, kv::Store* store) {
+    if (status.ok()) {
+      (void)store->begin_flush();  // after an error, the next write fails
+    }
+  });
+}
+
+bool Member::has_room_to_flush() const {
+  return !backend_->stats().disk_is_full() &&
+         (!disk_ || disk_->free >= kRoomToResume + options_.write_buffer_bytes);
 }
 
 // Frees the space that the log has reserved, and transfers leadership.
@@ -684,8 +729,13 @@ Result<void> Member::restart_for_repair() {
 
 // ---- Stopping
 
-void Member::stop() {
-  actor_.run([this] { drain(); });
+void Member::stop(Flush flush) {
+  actor_.run([this, flush] {
+    if (!is_stopping()) {
+      awaits_flush_ = flush == Flush::kYes && state_ >= State::kPublishing;
+    }
+    drain();
+  });
 }
 
 void Member::fail(const Error& error) {
@@ -715,8 +765,8 @@ void Member::on_drained() {
   is_drained_ = true;
   if (state_ == State::kDraining) {
     hand_over();
-  } else if (state_ == State::kClosing) {
-    finish();
+  } else {
+    finish_if_closed();
   }
 }
 
@@ -726,7 +776,8 @@ void Member::hand_over() {
   }
   enter(State::kHandingOver);
   if (!runtime_) {
-    finish();
+    enter(State::kClosing);
+    finish_if_closed();
     return;
   }
   backend_->will_stop();
@@ -735,19 +786,44 @@ void Member::hand_over() {
 
 void Member::close() {
   enter(State::kClosing);
-  ending_.request_stop();
   loop_.post([this] {
     backend_->answer_all();
     services_->stop();  // ends calls that arrived while the port closed
   });
-  if (is_drained_) {
-    finish();
+  if (!awaits_flush_ || has_storage_failed_ || !has_room_to_flush()) {
+    on_flushed({});
+    return;
+  }
+  set_timer(flush_timer_, kFlushTimeout);
+  runtime_->read_after_stop(
+      kStoreGroup, [done = on_actor(&Member::on_flushed)](const Outcome&, StateMachine* store) {
+        done(store != nullptr ? store->flush() : Result<void>{});
+      });
+}
+
+// A failed flush loses nothing, because the log has all writes.
+void Member::on_flushed(const Result<void>& flushed) {
+  if (!flushed && awaits_flush_) {
+    log_.warn("the store was not flushed, so the next start replays the log",
+              {{"error", flushed.error().message}});
+  }
+  awaits_flush_ = false;
+  ending_.request_stop();
+  finish_if_closed();
+}
+
+void Member::on_flush_timeout() {
+  if (awaits_flush_) {
+    host_.on_store_hangs();
+    on_flushed(Error{ErrorCode::kIo, "the disk has not finished it in time"});
   }
 }
 
-void Member::finish() {
-  enter(State::kStopped);
-  host_.on_stopped(result_);
+void Member::finish_if_closed() {
+  if (state_ == State::kClosing && is_drained_ && !awaits_flush_) {
+    enter(State::kStopped);
+    host_.on_stopped(result_);
+  }
 }
 
 }  // namespace quorate::server

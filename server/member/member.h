@@ -35,6 +35,7 @@
 #include "server/member/member_host.h"
 #include "server/member/member_tls.h"
 #include "server/member/peer_survey.h"
+#include "server/member/peer_urls.h"
 #include "server/member/runtime_log.h"
 #include "server/member/store_log.h"
 #include "server/member/store_repair.h"
@@ -51,8 +52,10 @@ class Member {
   // Before MemberHost::on_stopped(), this is like a crash: no acknowledged write is lost.
   ~Member();
 
-  // Completes the pending requests, transfers leadership, and closes the client port. Thread-safe.
-  void stop();
+  enum class Flush : std::uint8_t { kYes, kNo };
+  // Completes the pending requests, transfers leadership, flushes the store, and closes the client
+  // port. Thread-safe.
+  void stop(Flush flush = Flush::kYes);
   // Loads all certificate files again. Thread-safe.
   void reload_certificates() { tls_.request_reload(); }
   // Requires: the member has opened its client port.
@@ -67,7 +70,7 @@ class Member {
     kServing,
     kDraining,     // accepts no new calls, and completes the running ones
     kHandingOver,  // transfers leadership, and stops the runtime
-    kClosing,      // ends the remaining calls with an error
+    kClosing,      // ends the remaining calls with an error, and flushes the store
     kStopped,
   };
 
@@ -111,6 +114,9 @@ class Member {
   void measure_resources();
   Result<void> on_runtime_event(const NodeEvent& event);
   Result<void> on_refusal(const env::Address& address);
+  Result<void> on_unregistered_address(NodeId member, const env::Address& address);
+  void flush_store_if_due(Index applied);
+  [[nodiscard]] bool has_room_to_flush() const;
   Result<void> on_store_disk_full();
   Result<void> check_store_resumes();
   Result<void> on_removed();
@@ -131,7 +137,9 @@ class Member {
   void on_drained();
   void hand_over();
   void close();
-  void finish();
+  void on_flushed(const Result<void>& flushed);
+  void on_flush_timeout();
+  void finish_if_closed();
 
   env::Env& env_;
   Logger& log_;
@@ -150,6 +158,9 @@ class Member {
   bool has_storage_failed_ = false;  // the log or the store has failed permanently
   bool is_publishing_ = false;       // publish() waits for its result
   bool is_drained_ = true;           // no client has a running call
+  bool awaits_flush_ = false;        // the stop includes a flush of the store, which has not ended
+  Index flushed_;                    // the applied index at the last timed flush
+  Instant flush_due_ = kNever;
   // After a first start, other members may not have started yet. Until this time, that is no
   // warning.
   Instant grace_ends_at_ = Instant::min();
@@ -168,8 +179,10 @@ class Member {
   env::CallbackTimer check_timer_;
   env::CallbackTimer key_check_timer_;
   env::CallbackTimer drain_timer_;
+  env::CallbackTimer flush_timer_;
   MemberTls tls_{env_, loop_, events_, options_, config_};
   PeerSurvey survey_;
+  std::optional<PeerUrls> peer_urls_;
   std::unique_ptr<RuntimeLog> runtime_log_;
   StoreLog store_log_{log_};
   rpc::Router router_;

@@ -1,5 +1,5 @@
-// PeerSurvey: the only loop in which a member asks other members for their reports. Each round runs
-// plan_query(), collects the answers, and passes the result of decide() on (start_rules.h).
+// PeerSurvey: the loop in which a member asks the others whether it may start or go on. A round
+// runs plan_query(), collects the answers, and passes the result of decide() on (start_rules.h).
 #pragma once
 
 #include <functional>

@@ -187,6 +187,32 @@ void add_member_problems(OverviewResponse& overview) {
   }
 }
 
+// A refusal explains why a member does not answer, so it replaces that problem.
+void add_refusals(OverviewResponse& overview, const std::vector<RefusedMember>& refused) {
+  auto& problems = *overview.mutable_problems();
+  for (const RefusedMember& member : refused) {
+    const auto is_explained = [&](const Problem& each) {
+      return each.kind() == Problem::UNREACHABLE &&
+             (each.member() == member.id.value() || overview.self() == member.id.value());
+    };
+    problems.erase(std::remove_if(problems.begin(), problems.end(), is_explained), problems.end());
+    add_problem(overview, Problem::UNREGISTERED_PEER_URL, member.id.value());
+    problems.rbegin()->set_peer_url(member.url);
+  }
+}
+
+// Returns the error of a member that cannot show the overview, because it has never had a leader.
+rpc::Status explain_missing_leader(const std::vector<RefusedMember>& refused) {
+  std::string text =
+      "the cluster is probably down: this member has had no leader since its start. Start the "
+      "other members, or use one of them. If a majority is lost, see \"Quorum loss\" in the "
+      "troubleshooting guide";
+  for (const RefusedMember& member : refused) {
+    text += ".\nA member was refused, because its peer URL is not registered. " + member.advice();
+  }
+  return {rpc::Code::kUnavailable, text};
+}
+
 // Adds the problem of a missing leader, and sorts all problems. During an outage, it removes those
 // whose remedy needs a quorum.
 void add_leader_problem(OverviewResponse& overview) {
@@ -416,11 +442,7 @@ void Console::overview(rpc::Call& call, std::uint32_t max_age,
     return;
   }
   if (!context_.backend.has_caught_up() && context_.backend.leader() == kNoNode) {
-    answer(
-        rpc::Status{rpc::Code::kUnavailable,
-                    "the cluster is probably down: this member has had no leader since its start. "
-                    "Start the other members, or use one of them. If a majority is lost, see "
-                    "\"Quorum loss\" in the troubleshooting guide"});
+    answer(explain_missing_leader(context_.backend.stats().refused_members(loop_.now())));
     return;
   }
   const auto identity = identify(context_, call, answer);
@@ -472,6 +494,7 @@ void Console::collect_reports(const std::shared_ptr<PendingOverview>& pending) {
     response.set_term(backend.term().value());
     *response.mutable_leader_changes() = backend.stats().leaders().explained(loop_.now());
     add_member_problems(response);
+    add_refusals(response, backend.stats().refused_members(loop_.now()));
     add_leader_problem(response);
     pending->answer.send_when_permitted(response);
   };

@@ -132,6 +132,16 @@ TEST_F(ConsoleTest, TheOverviewShowsTheTroubleOfASingleMember) {
   EXPECT_THAT(problems(), testing::ElementsAre(Problem::STORE_UNDER_REPAIR));
 }
 
+TEST_F(ConsoleTest, TheOverviewNamesARefusedPeerUrlForSomeSeconds) {
+  const RefusedMember refused{NodeId{9}, "https://new:2380", env.now()};
+  EXPECT_TRUE(backend.stats().add_refused(refused));
+  EXPECT_FALSE(backend.stats().add_refused(refused));
+  EXPECT_THAT(problems(), testing::ElementsAre(quoratepb::Problem::UNREGISTERED_PEER_URL));
+  EXPECT_EQ(overview(0).problems(0).peer_url(), refused.url);
+  env.pass(std::chrono::minutes{1});
+  EXPECT_THAT(problems(), testing::IsEmpty());
+}
+
 TEST_F(ConsoleTest, AMemberReportsItsLastTenRepairs) {
   std::vector<Repair> repairs(10, {RepairKind::kStore, 0, ""});
   repairs.push_back({RepairKind::kJoined, context.date() - 5, "A reason."});

@@ -72,6 +72,31 @@ void ServerStats::set_memory_low(bool is_low) {
   values_.memory_is_low = is_low;
 }
 
+std::string RefusedMember::advice() const {
+  return fmt::format(
+      "The server at {0} may be a copy of member {1:x}; if so, stop it. If it is the real member, "
+      "run `quorate ctl member update {1:x} --peer-urls {0}`. Without a quorum, first restart all "
+      "members with --accept-peer-url={1:x}={0}",
+      url, id.value());
+}
+
+bool ServerStats::add_refused(const RefusedMember& member) {
+  const MutexLock lock{mutex_};
+  const RefusedMember previous = std::exchange(refused_[member.id], member);
+  return previous.url != member.url || previous.time + kRefusalLifetime <= member.time;
+}
+
+std::vector<RefusedMember> ServerStats::refused_members(Instant now) const {
+  const MutexLock lock{mutex_};
+  std::vector<RefusedMember> recent;
+  for (const auto& [id, member] : refused_) {
+    if (member.time + kRefusalLifetime > now) {
+      recent.push_back(member);
+    }
+  }
+  return recent;
+}
+
 void ServerStats::set_repairs(std::vector<Repair> repairs) {
   const MutexLock lock{mutex_};
   values_.repairs = std::move(repairs);

@@ -51,6 +51,16 @@ inline Histogram sample_histogram() { return {std::chrono::microseconds{16}, 20}
 // What the entries of this member have waited for since several seconds, if anything.
 enum class LogDelay : std::uint8_t { kNone, kDisk, kQuorum };
 
+// A member that was refused, because it uses a peer URL that is not registered (ADR 45).
+struct RefusedMember {
+  NodeId id;
+  std::string url;
+  Instant time;
+
+  // Returns the warning and the remedies, as whole sentences.
+  [[nodiscard]] std::string advice() const;
+};
+
 class ServerStats {
  public:
   struct PeerStats {
@@ -117,6 +127,10 @@ class ServerStats {
     const MutexLock lock{mutex_};
     ++values_.sick_leaders[{member, symptom}];
   }
+  // Records the refusal. Returns false if it repeats a recent one.
+  bool add_refused(const RefusedMember& member);
+  // Returns the members that were refused during the last seconds.
+  [[nodiscard]] std::vector<RefusedMember> refused_members(Instant now) const;
   void set_outvoted_stores(std::vector<std::string> folders);
   void set_repairs(std::vector<Repair> repairs);
   void set_resources(Resources resources) {
@@ -155,6 +169,9 @@ class ServerStats {
   [[nodiscard]] LeaderHistory& leaders() { return leaders_; }
 
  private:
+  // A refused member calls again after five seconds.
+  static constexpr Duration kRefusalLifetime = std::chrono::seconds{20};
+
   void was_slow(Duration took, const char* prefix, std::string request);
 
   const SlowLimits limits_;
@@ -164,6 +181,7 @@ class ServerStats {
   Values values_ QUORATE_GUARDED_BY(mutex_);
   Histogram recent_syncs_ QUORATE_GUARDED_BY(mutex_) = sample_histogram();
   LeaderHistory leaders_;
+  std::map<NodeId, RefusedMember> refused_ QUORATE_GUARDED_BY(mutex_);
   std::vector<NodeId> members_ QUORATE_GUARDED_BY(mutex_);  // empty if they are unknown
 };
 

@@ -9,6 +9,7 @@ import shutil
 import pytest
 
 from harness import encoded, output_of, run, until
+from harness.disks import hanging_disks
 from lib.rot import change_a_byte
 
 ALL_KEYS = {"key": encoded("\0"), "range_end": encoded("\0")}
@@ -212,8 +213,58 @@ def test_the_intact_keys_of_a_damaged_only_member_can_be_saved(etcd, only_member
 
 def test_users_and_roles_are_not_dropped_silently(only_member, extract, restore):
     damage(only_member, MARK.upper())
-    assert "ALL USERS AND ROLES ARE LOST" in extract(only_member.data, flags=["--skip-damaged"]).stderr
+    done = extract(only_member.data, flags=["--skip-damaged"])
+    assert "ALL USERS AND ROLES ARE LOST" in done.stderr and "the newest writes are missing" in done.stderr
+    assert re.search("left out: [1-9].*; authentication is disabled", done.stdout)
     assert values_in(content(restore())).keys() == values_in(only_member.expected).keys()
+
+
+def enable_auth(member):
+    for name in "root", "guest":
+        member.call("auth/user/add", name=name, password="secret")
+    member.call("auth/user/grant", user="root", role="root")
+    member.call("auth/enable")
+
+
+def test_a_refused_command_is_not_replayed_without_the_users(only_member, extract, restore):
+    only_member.start()
+    only_member.call("auth/role/add", name="root")
+    enable_auth(only_member)
+    assert "permission denied" in only_member.try_etcdctl("--user=guest:secret", "del", "--prefix", "k").stderr
+    only_member.kill()
+    damage(only_member, MARK.upper())
+    assert "may have enabled authentication" in extract(only_member.data, flags=["--skip-damaged"]).stderr
+    assert values_in(content(restore())).keys() == values_in(only_member.expected).keys()
+
+
+@pytest.mark.parametrize("is_clean", [True, False], ids=["stopped", "killed"])
+def test_an_early_damaged_entry_costs_nothing_after_a_clean_stop(cluster, extract, is_clean):
+    member = cluster.start_single("--bcrypt-cost=4")
+    member.put("early", MARK)
+    member.put("later", "v")
+    member.call("auth/role/add", name="root")
+    enable_auth(member)
+    member.stop() if is_clean else member.kill()
+    assert change_a_byte(member.data / "member/node/log", MARK.encode())
+    done = extract(member.data)
+    if is_clean:
+        assert "with 2 keys" in done.stdout and "left out: 0; authentication is enabled" in done.stdout
+    else:
+        assert re.search("left out: [1-9][0-9]* or more; authentication is disabled", done.stdout)
+        assert "may have enabled authentication" in done.stderr
+
+
+def test_a_hanging_disk_does_not_prevent_a_stop(cluster):
+    member = cluster.start_single()
+    member.put("k", "v")
+    member.wait_for_log("ready to serve")
+    with hanging_disks([member]):
+        member.process.terminate()
+        member.wait_for_log("the store was not flushed")
+        member.wait_for_log("stopped")
+    assert member.wait_for_exit() == 0
+    member.start()
+    assert member.get("k") == "v"
 
 
 def test_the_saved_keys_end_before_a_transaction_that_compares_a_lost_value(only_member, extract, restore):

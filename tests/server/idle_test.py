@@ -5,7 +5,8 @@ import time
 
 import pytest
 
-from harness import until
+from harness import TIMEOUT, until
+from harness.disks import tables_of
 
 
 def files_of(folder):
@@ -40,5 +41,7 @@ def test_an_idle_cluster_changes_no_files(cluster, folder, seconds):
     before = files_of(folder)
     member.put("k", "v")
     assert files_of(folder) != before
-    # The members first finish the work that their start and the put have caused.
-    until(lambda: stays_unchanged(cluster, seconds), "the files stay unchanged")
+    # The members first finish the work that their start and the put have caused. They flush it after five minutes.
+    until(lambda: stays_unchanged(cluster, seconds), "the files stay unchanged", timeout=TIMEOUT + seconds)
+    if seconds > 300:
+        assert tables_of(member), "the store has flushed the put"

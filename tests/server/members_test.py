@@ -1,11 +1,12 @@
 """Tests membership changes with etcdctl."""
 
 import json
+import re
 import shutil
 
 import pytest
 
-from harness import free_port, output_of, until
+from harness import free_port, output_of, run, until
 
 pytestmark = pytest.mark.usefixtures("etcd")
 REMOVED = "permanently removed from the cluster"
@@ -176,3 +177,41 @@ def test_a_killed_follower_catches_up(cluster):
     cluster.leader().put("key", "value")
     follower.start()
     assert follower.get("key") == "value"
+
+
+def test_a_member_that_has_missed_an_update_of_the_leaders_url_returns(cluster):
+    a, b, c = cluster.start_new("abc")
+    cluster.move_leader(a)
+    c.stop()
+    until(lambda: a.try_etcdctl("member", "update", cluster.id_of(a),
+                                "--peer-urls=" + a.peer_url.replace("127.0.0.1", "localhost")).returncode == 0)
+    c.start()
+    b.kill()
+    until(lambda: c.try_put("k", "v"))
+
+
+def test_the_step_that_top_names_corrects_a_peer_url_without_a_quorum(quorate, cluster):
+    a, b = cluster.start_new("ab")
+    cluster.move_leader(a)
+    b.stop()
+    b.peer_url = f"http://127.0.0.1:{free_port()}"
+    b.launch()
+
+    def top(member):
+        done = run(quorate, "ctl", "--endpoints", member.client_url, "top", "--once")
+        return " ".join((done.stdout + done.stderr).split())
+
+    for member in a, b:
+        member.wait_for_log("a member was refused, because its peer URL is not registered")
+        text = until(lambda: "may be a copy" in (text := top(member)) and text)
+    flag, = re.findall(r"--accept-peer-url=\S+", text)
+    update, = re.findall("`quorate ctl (member update .*?)`", text)
+    for member in a, b:
+        member.stop()
+        member.flags.append(flag)
+    cluster.start(a, b)
+    cluster.etcdctl(*update.split())
+    cluster.stop()
+    cluster.start(a, b)
+    a.put("k", "v")
+    a.wait_for_log("--accept-peer-url has no effect")

@@ -33,6 +33,7 @@ export interface LeaderChange {
 export interface Problem {
   kind: string;
   member?: string;
+  peer_url?: string;
 }
 interface Overview {
   self: string;

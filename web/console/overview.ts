@@ -29,8 +29,9 @@ function describeExpiry(id: string | undefined, name: string): string {
 }
 
 // Returns a problem and its remedy.
-function describeProblem({ kind, member }: Problem): [string, string] {
+function describeProblem({ kind, member, peer_url: url }: Problem): [string, string] {
   const name = nameOf(member ?? "0");
+  const id = hexOf(member ?? "0");
   const texts: Record<string, [string, string]> = {
     NO_QUORUM: [
       say("There is no quorum, so reads and writes fail.", "没有达到法定人数，读写都会失败。"),
@@ -120,6 +121,16 @@ function describeProblem({ kind, member }: Problem): [string, string] {
     CERTIFICATE_EXPIRING: [
       describeExpiry(member, name),
       say("Renew it, because new connections fail after its expiry.", "请续期，过期后将无法建立新连接。"),
+    ],
+    UNREGISTERED_PEER_URL: [
+      say(
+        `${name} was refused, because its peer URL ${url} is not registered.`,
+        `${name} 被拒绝连接，因为它的对等地址 ${url} 没有登记。`,
+      ),
+      say(
+        `That server may be a copy of ${name}; if so, stop it. If it is the real member, run “quorate ctl member update ${id} --peer-urls ${url}”. Without a quorum, first restart all members with --accept-peer-url=${id}=${url}`,
+        `该服务器可能是 ${name} 的克隆，如果是，请停止它。如果它确实是该成员，请运行“quorate ctl member update ${id} --peer-urls ${url}”。没有法定人数时，请先用这个参数重启所有成员：--accept-peer-url=${id}=${url}`,
+      ),
     ],
   };
   return texts[kind];

@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "base/text.h"
 #include "env/sim/faults.h"
 #include "lab/sim/server/etcd_messages.h"
 #include "lab/sim/server/simulated_server.h"
@@ -145,6 +146,27 @@ class Hosts {
       world_.run_for(1s);
     }
     EXPECT_TRUE(*done);
+  }
+  // Restarts the hosts with --accept-peer-url, which names the member of `from` at the host `to`.
+  void accept(Numbers hosts, int from, int to) {
+    for (const int host : hosts) {
+      setup(host).accept_peer_urls.push_back(hex_of_number(setup(from).id.value()) + "=" +
+                                             peer_url(name_of(to), uses_tls()));
+      restart(host);
+    }
+  }
+  void restart(int host) {
+    power_off(host);
+    start(host);
+  }
+  // Moves the disk of a member to a new host.
+  void move(int from, int to) {
+    power_off(from);
+    copy(from, to);
+    start(to);
+  }
+  std::vector<server::RefusedMember> refused_by(int host) {
+    return member(host)->backend().stats().refused_members(machine(host).now());
   }
   // Returns whether the member knows a leader at any moment of the next 20 seconds.
   bool ever_has_leader(int host) {
@@ -567,6 +589,84 @@ TEST(MovedMember, ItsOldHostStaysOutIfItOrAPeerHasMissedTheUpdate) {
     hosts.world().run_for(2s);
     EXPECT_FALSE(hosts.ever_has_leader(1));
   }
+}
+
+TEST(MovedMember, TwoOfThreeRegainAQuorumWithTheFlagAndKeepItAfterTheUpdate) {
+  for (std::uint64_t seed = 1; seed <= 4; ++seed) {
+    SCOPED_TRACE(seed);
+    Hosts hosts{seed};
+    hosts.found({1, 2, 3});
+    hosts.move(2, 4);
+    hosts.move(3, 5);
+    hosts.restart(1);
+    EXPECT_FALSE(hosts.ever_has_leader(1));
+    EXPECT_THAT(hosts.refused_by(1), testing::SizeIs(2));
+    EXPECT_THAT(hosts.refused_by(4).at(0).advice(), HasSubstr("--accept-peer-url=2=http"));
+    hosts.accept({1, 4}, 2, 4);
+    ASSERT_TRUE(hosts.writes(1) && hosts.writes(4));
+    EXPECT_FALSE(hosts.ever_has_leader(5));
+    hosts.update_url(1, 2, 4);
+    hosts.update_url(1, 3, 5);
+    for (const int host : {1, 4, 5}) {
+      hosts.restart(host);
+    }
+    EXPECT_TRUE(hosts.writes(1) && hosts.writes(4) && hosts.writes(5));
+    hosts.world().run_for(20s);
+    EXPECT_THAT(hosts.refused_by(1), testing::IsEmpty());
+  }
+}
+
+TEST(MovedMember, AMistypedUrlInAClusterOfTwoCanBeCorrected) {
+  Hosts hosts;
+  hosts.found({1, 2});
+  hosts.update_url(1, 2, 5);
+  hosts.move(2, 4);
+  hosts.accept({1, 4}, 2, 4);
+  ASSERT_TRUE(hosts.writes(1));
+  hosts.update_url(1, 2, 4);
+  EXPECT_TRUE(hosts.writes(1) && hosts.writes(4));
+}
+
+TEST(AcceptedPeerUrl, HasNoEffectWhileTheMemberAnswersAtItsRegisteredUrl) {
+  Hosts hosts;
+  hosts.found({1, 2, 3});
+  hosts.copy(1, 4);
+  hosts.accept({2, 3, 4}, 1, 4);
+  ASSERT_TRUE(hosts.writes(2));
+  EXPECT_FALSE(hosts.ever_has_leader(4));
+  hosts.power_off(1);
+  ASSERT_TRUE(hosts.ever_has_leader(4));
+  hosts.start(1);
+  hosts.world().run_for(20s);
+  EXPECT_FALSE(hosts.ever_has_leader(4));
+}
+
+TEST(AcceptedPeerUrl, IsNotPassedOnToOtherMembers) {
+  Hosts hosts;
+  hosts.found({1, 2, 3});
+  hosts.move(1, 4);
+  hosts.accept({2, 4}, 1, 4);
+  hosts.world().run_for(20s);
+  hosts.power_off(2);
+  hosts.world().run_for(2s);
+  EXPECT_FALSE(hosts.ever_has_leader(3));
+}
+
+// The log even returns to the URL that the flag has replaced.
+TEST(AcceptedPeerUrl, AdmitsNobodyAfterTheLogHasChangedTheUrl) {
+  Hosts hosts;
+  hosts.found({1, 2, 3});
+  hosts.move(1, 4);
+  hosts.accept({2, 3, 4}, 1, 4);
+  ASSERT_TRUE(hosts.writes(4));
+  hosts.update_url(2, 1, 4);
+  hosts.world().run_for(3s);
+  hosts.update_url(2, 1, 1);
+  for (const int host : {2, 3, 4}) {
+    hosts.restart(host);
+  }
+  ASSERT_TRUE(hosts.writes(2));
+  EXPECT_FALSE(hosts.ever_has_leader(4) || hosts.ever_has_leader(4));
 }
 
 TEST(StaleFlags, StopNoMemberEvenIfAllOfThemRestart) {

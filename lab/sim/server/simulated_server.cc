@@ -11,6 +11,8 @@ namespace quorate::storesim {
 namespace {
 
 constexpr Duration kPollInterval = std::chrono::milliseconds{10};
+// A refusal can take this long to reach its client.
+constexpr Duration kLongestAnswer = std::chrono::seconds{2};
 constexpr Duration kRestartDelay = std::chrono::seconds{1};
 constexpr std::uint64_t kMaxImage = std::uint64_t{1} << 30U;
 
@@ -176,6 +178,7 @@ server::ServeOptions flags_of(const MemberSetup& setup) {
   flags.self_heal = setup.self_heals;
   flags.initial_corrupt_check = setup.checks_keys_at_start;
   flags.force_new_cluster = setup.forces_new_cluster;
+  flags.accept_peer_urls = setup.accept_peer_urls;
   flags.corrupt_check_time = std::chrono::seconds{50};
   flags.bcrypt_cost = 4;  // the lowest one, because hashing passwords takes long
   return flags;
@@ -294,6 +297,7 @@ SimulatedServer::SimulatedServer(env::Env& env, simenv::World& world, MemberSetu
 SimulatedServer::~SimulatedServer() {
   shared_.servers.erase(&machine_);
   member_.reset();
+  end_stall();
   trace_note("crashed");
 }
 
@@ -402,11 +406,16 @@ std::unique_ptr<kv::Store> SimulatedServer::make_store(const StoreSettings& sett
 
 Result<std::unique_ptr<server::ClientPort>> SimulatedServer::open_port(
     const server::ServerConfig& /*config*/, const rpc::Router& router, tls::TlsPort* /*tls*/) {
-  const auto on_overload = [&shared = shared_](std::string_view path) {
-    // The simulated clients are too few to overload a member, except for its queue of scans,
-    // and the log of a leader whose store applies nothing.
-    if (!path.ends_with("/Usage") && shared.stalled_store == nullptr) {
-      shared.note("a member answers " + std::string{path} + " with `too many requests`");
+  // The simulated clients are too few to overload a member, except for its queue of scans. But a
+  // stalled replica refuses commands, and as a leader also those of the other members.
+  const auto on_overload = [&shared = shared_, &world = world_,
+                            name = setup_.machine](std::string_view path) {
+    const auto explains_it = [&](const auto& each) {
+      const auto& [machine, stall] = each;
+      return (machine == name || stall.has_led) && stall.end > world.now() - kLongestAnswer;
+    };
+    if (!path.ends_with("/Usage") && std::ranges::none_of(shared.stalls, explains_it)) {
+      shared.note(name + " answers " + std::string{path} + " with `too many requests`");
     }
   };
   auto connection =
@@ -482,6 +491,23 @@ void SimulatedServer::on_state_change(GroupId /*group*/, const BasicStatus& at, 
     }
   }
   shared_.snapshots_installed += what == StateChange::kSnapshotInstalled ? 1 : 0;
+}
+
+void SimulatedServer::on_runtime_event(const RuntimeEvent& event) {
+  if (event.kind == NodeEvent::Kind::kStalled) {
+    Shared::Stall& stall = shared_.stalls[setup_.machine];
+    const bool has_led = stall.end == kNever && stall.has_led;
+    stall = {kNever, has_led || backend().leader() == backend().self()};
+  } else if (event.kind == NodeEvent::Kind::kCaughtUp) {
+    end_stall();
+  }
+  RuntimeObserver::on_runtime_event(event);
+}
+
+void SimulatedServer::end_stall() {
+  if (const auto stall = shared_.stalls.find(setup_.machine); stall != shared_.stalls.end()) {
+    stall->second.end = std::min(stall->second.end, world_.now());
+  }
 }
 
 void SimulatedServer::note(const std::string& text) {

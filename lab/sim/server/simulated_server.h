@@ -44,6 +44,12 @@ struct Shared {
   const simenv::Machine* failing_store = nullptr;      // the machine whose next write finds damage
   std::set<std::string> may_reject_store;              // machines whose store may be faulty
   std::set<const simenv::Machine*> unreadable_stores;  // their disks fail reads of the store
+  // The last time at which each machine's replica was paused or stalled, according to its events.
+  struct Stall {
+    Instant end = kNever;
+    bool has_led = false;
+  };
+  std::map<std::string, Stall> stalls;
   std::size_t stores_rejected = 0;
   bool has_differing_store = false;     // a store has applied a command outside of the log
   std::set<std::string> had_no_volume;  // machines that have started with an empty mount point
@@ -123,6 +129,7 @@ struct MemberSetup {
   bool forces_new_cluster = false;
   // After its first start, the member advertises a wrong URL, and --initial-cluster names these.
   std::optional<Members> stale_members = {};
+  std::vector<std::string> accept_peer_urls = {};
   bool draws_settings = false;  // each process of the member has other ones (draw_limits.h)
   std::optional<std::uint64_t> quota_bytes = 0;  // see ServeOptions
   std::uint64_t index_share = UINT64_MAX;        // see ServeOptions
@@ -159,6 +166,7 @@ class SimulatedServer final : public simenv::Program,
  private:
   Result<void> start_member();
   void on_reused_id();
+  void end_stall();
   void trace_note(const char* what) const;
 
   // ---- MemberHost
@@ -181,6 +189,7 @@ class SimulatedServer final : public simenv::Program,
 
   // ---- RuntimeObserver
   void on_state_change(GroupId group, const BasicStatus& at, StateChange what) override;
+  void on_runtime_event(const RuntimeEvent& event) override;
   void note(const std::string& text) override;
   [[nodiscard]] bool traces() const override { return shared_.trace != nullptr; }
   void on_step(GroupId group, Instant now, const BasicStatus& before, const BasicStatus& after,

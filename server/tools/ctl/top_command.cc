@@ -153,6 +153,13 @@ std::string problem_text(const OverviewResponse& overview, const Problem& proble
           member);
     case Problem::CERTIFICATE_EXPIRING:
       return expiry_text(overview, problem.member());
+    case Problem::UNREGISTERED_PEER_URL:
+      return fmt::format(
+          "{0} was refused, because its peer URL {1} is not registered. That server may be a copy "
+          "of {0}; if so, stop it. If it is the real member, run `quorate ctl member update {2:x} "
+          "--peer-urls {1}`. Without a quorum, first restart all members with "
+          "--accept-peer-url={2:x}={1}",
+          member, printable(problem.peer_url()), problem.member());
     default:
       return "The server reports a problem that this version does not know. Upgrade `quorate`.";
   }

@@ -28,13 +28,14 @@ class Hosts(contextlib.ExitStack):
 
     `members` are those that the operator wants to have in the cluster, and to which the observer sends its requests.
     `failed` are further members of the cluster, whose hosts never return.
+    `real_urls` has the peer URL of each member, by its id, for which the cluster has registered another one.
     `commands` are those that the operator has needed since needs_a_person() has returned true.
     """
 
     def __init__(self, cluster, self_heal):
         super().__init__()
         self.cluster, self.members, self.failed, self.commands = cluster, [], [], []
-        self.observer = Observer(self.members)
+        self.observer, self.real_urls = Observer(self.members), {}
         for number, name in enumerate("abcd", 1):
             member, = cluster.define(name, *FLAGS, host=address_of(number))
             member.timeouts, member.data = [], cluster.folder / name / "data"
@@ -143,7 +144,7 @@ class Hosts(contextlib.ExitStack):
         if not self.observer.serves(member, since) or not self.observer.has_the_data(member):
             return False
         listed = (ask(member, "cluster/member/list") or {}).get("members", ())
-        voters = {each["peerURLs"][0] for each in listed if not each.get("isLearner")}
+        voters = {self.real_urls.get(each["ID"], each["peerURLs"][0]) for each in listed if not each.get("isLearner")}
         return voters == {each.peer_url for each in self.members + self.failed}
 
     # ---- What happens to a host
@@ -249,7 +250,7 @@ class Hosts(contextlib.ExitStack):
         member.flags.append(flag)
 
     def unset_flag(self, member, flag):
-        self.note(f"unset `{flag}` on {member.name}")
+        self.note(f"unset `{flag.partition('=')[0]}` on {member.name}")
         member.flags.remove(flag)
 
     def delete_data(self, member):
@@ -324,6 +325,19 @@ class Hosts(contextlib.ExitStack):
             self.note("`alarm disarm`")
             right.etcdctl("alarm", "disarm")
         self.replace(*wrong)
+
+    def correct_peer_urls(self):
+        """Registers the `real_urls`. Without a quorum, Quorate first needs a flag."""
+        flag = "--accept-peer-url=" + ",".join(f"{int(id):x}={url}" for id, url in self.real_urls.items())
+        flagged = [] if self.a.is_etcd or any(ask(each, "/health") is not None for each in self.members) else self.members
+        for member in flagged:
+            self.set_flag(member, flag)
+            self.restart(member)
+        for id, url in self.real_urls.items():
+            self.note("`member update`")
+            until(lambda: any(ask(each, "cluster/member/update", ID=id, peerURLs=[url]) for each in self.members))
+        for member in flagged:
+            self.unset_flag(member, flag)
 
     def force_new_cluster(self, member):
         """Lets a member continue alone after the loss of the majority."""

@@ -634,6 +634,38 @@ def wrong_peer_url(hosts):
             hosts.force_new_cluster(member)
 
 
+@accident("Two of three hosts get new addresses", commands=11)
+def new_addresses(hosts):
+    """All hosts lose their power. Two of them return with other peer addresses in their flags, and nobody has run
+    `member update`."""
+    _, *moved = hosts.found(3, NO_INITIAL_CHECK)
+    ids = [hosts.id_of(member) for member in moved]
+    hosts.kill(*hosts.members)
+    for id, member in zip(ids, moved):
+        hosts.network.homes[member].ip("address", "add", f"{member.host}0/24", "dev", "out")
+        hosts.real_urls[id] = member.peer_url = member.peer_url.replace(member.host, f"{member.host}0")
+    hosts.start(*hosts.members)
+    if hosts.needs_a_person():
+        hosts.correct_peer_urls()
+
+
+@accident("`member update` has a typing error", commands=7)
+def wrong_update(hosts):
+    """A follower's peer URL is changed to an address that it does not have. It restarts, and then the other follower fails
+    for good."""
+    leader, follower, failing = hosts.found(3, NO_INITIAL_CHECK)
+    id = hosts.id_of(follower)
+    hosts.real_urls[id] = follower.peer_url
+    until(lambda: ask(leader, "cluster/member/update", ID=id, peerURLs=["http://10.0.0.99:2380"]), "the URL is updated")
+    hosts.restart(follower)
+    hosts.wait(3)
+    hosts.kill(failing)
+    hosts.members.remove(failing)
+    hosts.failed.append(failing)
+    if hosts.needs_a_person():
+        hosts.correct_peer_urls()
+
+
 @accident("A new member starts with the state `new`", "etcd-io/etcd#3710", self_heal=True)
 def joins_with_state_new(hosts):
     """A fourth member is added, but starts with `--initial-cluster-state new`."""

@@ -1,0 +1,60 @@
+// PeerUrls: finds out who answers at the registered peer URLs, for the two cases in which the log
+// alone would shut out a real member (ADR 45).
+//
+// - This member's own URL differs from its flags, for example after `member update`. If the member
+//   reaches itself at the registered URL, it is no copy, and advertises this URL.
+// - An operator has given --accept-peer-url. The flag has effect while the named member does not
+//   answer at its registered URL, and ends for good when the log changes that URL.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "env/env.h"
+#include "env/worker.h"
+#include "runtime/peers/discovery.h"
+#include "runtime/runtime.h"
+#include "server/config/server_config.h"
+#include "server/logging/logger.h"
+
+namespace quorate::server {
+
+// All functions but answer() run on `actor`.
+class PeerUrls {
+ public:
+  // The arguments that are references must outlive this object. `layer` adds TLS.
+  PeerUrls(env::Env& env, env::Worker& actor, Logger& log, const ServerConfig& config,
+           env::StreamLayer layer, env::Address advertised);
+
+  // Must be called about once a second. `runtime` must exist until `actor` has ended.
+  void check(const Configuration& configuration, Runtime& runtime);
+  // Returns the data for the report, if the data of a discovery request comes from this class.
+  [[nodiscard]] std::optional<std::string> answer(const std::string& data) const;
+
+ private:
+  Result<void> update_marker();
+  [[nodiscard]] bool is_valid(NodeId member) const;
+  [[nodiscard]] std::vector<env::Address> addresses_to_ask() const;
+  void on_answers(const std::vector<DiscoveryAnswer>& answers, Runtime& runtime);
+  void set_accepted(NodeId member, bool is_accepted, Runtime& runtime);
+
+  env::Env& env_;
+  env::Worker& actor_;
+  Logger& log_;
+  const ServerConfig& config_;
+  const env::StreamLayer layer_;
+  const std::string process_id_;  // distinguishes this process from a copy with the same member id
+  env::Address advertised_;
+  Members members_;
+  // The content of the marker: for each flag, the registered addresses that it replaces.
+  std::optional<std::map<std::string, std::string>> replaced_;
+  std::map<NodeId, bool> is_accepted_;
+  bool has_logged_marker_error_ = false;
+  std::unique_ptr<Discovery> running_query_;
+};
+
+}  // namespace quorate::server
