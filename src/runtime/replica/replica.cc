@@ -174,7 +174,9 @@ void Replica::check_stall(const BasicStatus& at, Instant now) {
     const Stall stall = is_paused()          ? Stall::kPaused
                         : feed_.is_stalled() ? Stall::kAppliesNothing
                                              : Stall::kNone;
-    reporter_.report_stall(*observer_, id_, at, stall, share().member_at());
+    reporter_.report_stall(*observer_, id_, at, stall, share().member_at(), now);
+  } else {
+    reporter_.end_stall_checks();
   }
 }
 
@@ -534,7 +536,8 @@ std::size_t Replica::reads_waiting() const {
 
 Instant Replica::wake_at() const {
   const Instant deadline = pending_work_ == nullptr ? kNever : pending_work_->requests.deadline();
-  return std::min({wake_at_, deadline, feed_.next_stall_check(), snapshot_expires_at_});
+  return std::min({wake_at_, deadline, feed_.next_stall_check(), reporter_.next_stall_check(),
+                   snapshot_expires_at_});
 }
 
 void Replica::end(const std::string& why) {

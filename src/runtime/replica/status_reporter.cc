@@ -1,5 +1,7 @@
 #include "runtime/replica/status_reporter.h"
 
+#include <algorithm>
+#include <chrono>
 #include <string>
 
 namespace quorate {
@@ -19,6 +21,32 @@ std::string advice_for(Symptom symptom) {
 }
 
 }  // namespace
+
+// A slow replica is paused again and again. So its stall ends only when it has applied its backlog,
+// and at most half as many entries have arrived meanwhile.
+void StatusReporter::follow_stall(RuntimeObserver& observer, GroupId group, const BasicStatus& at,
+                                  Stall stall, Index leader_commit, Instant now) {
+  constexpr Duration kTimeToResume = std::chrono::seconds{1};
+  if (stall == Stall::kPaused) {
+    resumes_at_ = now + kTimeToResume;
+  } else if (now >= resumes_at_) {
+    resumes_at_ = kNever;
+  }
+  const Index committed = std::max({at.committed, leader_commit, at.applied});
+  const auto backlog = static_cast<std::uint32_t>(committed.value() - at.applied.value());
+  const bool lags_again =
+      stall_ == Stall::kPaused && at.applied >= stalled_until_ && backlog > backlog_ / 2;
+  if (stall != Stall::kNone || lags_again || resumes_at_ != kNever) {
+    stalled_until_ = committed;
+    backlog_ = backlog;
+  }
+  const bool has_caught_up = stall == Stall::kNone && resumes_at_ == kNever &&
+                             (at.applied >= stalled_until_ || at.removed);
+  if (stall > stall_ || has_caught_up) {
+    stall_ = stall;
+    report_stall_change(observer, group, at.applied);
+  }
+}
 
 void StatusReporter::report_stall_change(RuntimeObserver& observer, GroupId group,
                                          Index applied) const {

@@ -39,23 +39,21 @@ class StatusReporter {
     }
   }
 
-  // Reports when a stall begins or gets worse. A slow replica is paused again and again, so its
-  // stall ends only when it has applied all that the group had committed during the last pause.
-  // `leader_commit` is the highest commit index that a leader has sent.
+  // Reports when a stall begins or gets worse, and when it ends. `leader_commit` is the highest
+  // commit index that a leader has sent.
   void report_stall(RuntimeObserver& observer, GroupId group, const BasicStatus& at, Stall stall,
-                    Index leader_commit) {
-    if (stall != Stall::kNone) {
-      stalled_until_ = std::max(at.committed, leader_commit);
-    }
-    const bool has_caught_up =
-        stall == Stall::kNone && stall_ != stall && (at.applied >= stalled_until_ || at.removed);
-    if (stall > stall_ || has_caught_up) {
-      stall_ = stall;
-      report_stall_change(observer, group, at.applied);
+                    Index leader_commit, Instant now) {
+    if (stall != Stall::kNone || stall_ != Stall::kNone) {
+      follow_stall(observer, group, at, stall, leader_commit, now);
     }
   }
+  // Returns the time at which report_stall() must be called again, or kNever.
+  [[nodiscard]] Instant next_stall_check() const { return resumes_at_; }
+  void end_stall_checks() { resumes_at_ = kNever; }
 
  private:
+  void follow_stall(RuntimeObserver& observer, GroupId group, const BasicStatus& at, Stall stall,
+                    Index leader_commit, Instant now);
   void report_stall_change(RuntimeObserver& observer, GroupId group, Index applied) const;
   static void report_if_sick_leader(RuntimeObserver& observer, GroupId group, const Raft& raft,
                                     StateChange what);
@@ -65,7 +63,9 @@ class StatusReporter {
   Index committed_;
   Index applied_;
   Index stalled_until_;
-  Stall stall_ = Stall::kNone;  // the worst one since the state machine last kept up
+  Instant resumes_at_ = kNever;  // by then, the leader has resumed its appends after a pause
+  std::uint32_t backlog_ = 0;    // the entries up to `stalled_until_`, when it was set
+  Stall stall_ = Stall::kNone;   // the worst one since the state machine last kept up
 };
 
 }  // namespace quorate
