@@ -35,7 +35,7 @@ def about(text, indent):
         elif indented and not shown and (at == 0 or not text[at - 1].strip() or text[at - 1].endswith(":")):
             lines.append(" @verbatim")
             shown = True
-        lines.append(SECTION.sub(" @par", line))
+        lines.append(SECTION.sub(" @par", line).replace(".md#", r".md\#"))  # `#` would begin a link to a name
     return [*lines, *[" @endverbatim"] * shown, " */"]
 
 
