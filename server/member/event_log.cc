@@ -128,6 +128,42 @@ void EventLog::slow_client(const std::string& client, std::size_t bytes, std::si
   }
 }
 
+void EventLog::low_space(const ServeOptions& options, bool is_low, std::uint64_t free_bytes) {
+  if (is_low) {
+    log_.warn("disk space is low; delete keys and compact the history, or enlarge the disk",
+              {{"data-dir", options.data_dir}, {"free-bytes", free_bytes}});
+  } else {
+    log_.info("disk space is no longer low", {{"free-bytes", free_bytes}});
+  }
+}
+
+void EventLog::low_memory(const ServeOptions& options, bool is_low, std::uint64_t index_bytes) {
+  if (is_low) {
+    log_.warn(
+        "memory is low for the index; compact the history, delete keys, or give this member more "
+        "memory",
+        {{"index-bytes", index_bytes},
+         {"share-bytes", options.index_share},
+         {"memory-budget", options.memory_budget}});
+  } else {
+    log_.info("memory is no longer low", {{"index-bytes", index_bytes}});
+  }
+}
+
+void EventLog::stores_differ(NodeId other, bool is_undecidable) {
+  if (is_undecidable) {
+    log_.error(
+        "the stores of the voters differ, and no majority agrees; the leader raises the alarm "
+        "CORRUPT",
+        {{"member", other}});
+  } else {
+    log_.error(
+        "the store of another voter differs from this member's, and no majority has decided; "
+        "start the other members",
+        {{"member", other}});
+  }
+}
+
 void EventLog::cut_off(const std::string& client, rpc::CutOff why) {
   const auto index = static_cast<std::size_t>(why);
   if (!cut_offs_.at(index).admits(env_.now())) {

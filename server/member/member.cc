@@ -25,9 +25,6 @@ constexpr Duration kSurveyInterval = std::chrono::milliseconds{250};
 constexpr Duration kGracePeriod = std::chrono::minutes{1};
 // When the member stops, running calls have this much time to complete.
 constexpr Duration kDrainTimeout = std::chrono::seconds{1};
-// The store is flushed this long after a write, so that one damaged entry of the log cannot cost
-// more than the last minutes.
-constexpr Duration kFlushDelay = std::chrono::minutes{5};
 // A stop waits at most this long for the flush of the store.
 constexpr Duration kFlushTimeout = std::chrono::seconds{3};
 // InitialCorruptCheck delays the start by at most this time, and then continues in the background.
@@ -263,39 +260,13 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
   parts.guard.on_outvoted = while_running(&Member::on_outvoted);
   parts.guard.on_turn_to_repair = while_running(&Member::on_turn_to_repair);
   parts.guard.on_difference = [this](Verdict verdict, NodeId other) {
-    if (verdict == Verdict::kNoMajority) {
-      log_.error(
-          "the stores of the voters differ, and no majority agrees; the leader raises the alarm "
-          "CORRUPT",
-          {{"member", other}});
-    } else {
-      log_.error(
-          "the store of another voter differs from this member's, and no majority has decided; "
-          "start the other members",
-          {{"member", other}});
-    }
+    events_.stores_differ(other, verdict == Verdict::kNoMajority);
   };
   parts.on_low_space = [this](bool is_low, const DiskSpace& disk) {
-    if (is_low) {
-      log_.warn("disk space is low; delete keys and compact the history, or enlarge the disk",
-                {{"data-dir", options_.data_dir}, {"free-bytes", disk.free}});
-    } else {
-      log_.info("disk space is no longer low", {{"free-bytes", disk.free}});
-    }
+    events_.low_space(options_, is_low, disk.free);
   };
   parts.on_slow_client = std::bind_front(&EventLog::slow_client, &events_);
-  parts.on_low_memory = [this](bool is_low, std::uint64_t index_bytes) {
-    if (is_low) {
-      log_.warn(
-          "memory is low for the index; compact the history, delete keys, or give this member more "
-          "memory",
-          {{"index-bytes", index_bytes},
-           {"share-bytes", options_.index_share},
-           {"memory-budget", options_.memory_budget}});
-    } else {
-      log_.info("memory is no longer low", {{"index-bytes", index_bytes}});
-    }
-  };
+  parts.on_low_memory = std::bind_front(&EventLog::low_memory, &events_, std::cref(options_));
   parts.dropped_log_lines = [this] { return log_.dropped(); };
   parts.on_store_change = [this](const kv::Store& store) {
     is_store_opening_.store(false, std::memory_order_relaxed);
@@ -318,7 +289,7 @@ Result<void> Member::open_runtime(RuntimeOptions options) {
   options.peer_layer = services_->add_peer_pages(tls_.peer_layer());
   admissions_ =
       std::make_unique<Admissions>(env_, actor_, log_, options_, *backend_, tls_.peer_layer());
-  peer_urls_.emplace(env_, actor_, log_, config_, tls_.peer_layer(), *options.advertised);
+  peer_urls_.emplace(env_, actor_, log_, config_, tls_.peer_layer());
   options.answer_discovery_data = [this](const std::string& data) {
     const std::optional<std::string> answer = peer_urls_->answer(data);
     return answer ? *answer : admissions_->on_application(data);
@@ -439,6 +410,7 @@ Result<void> Member::begin_serving() {
     QUORATE_RETURN_IF_ERROR(open_port());
   }
   publish();
+  peer_urls_->begin(survey_.configuration());
   set_timer(check_timer_, kCheckInterval);
   return {};
 }
@@ -528,7 +500,7 @@ Result<void> Member::run_checks(const Result<Status>& status) {
     survey_.check_leader(*status, backend_->leader() != kNoNode);
     peer_urls_->check(status->configuration, *runtime_);
   }
-  flush_store_if_due(backend_->applied_index());
+  flush_store_if_due();
   set_timer(check_timer_, kCheckInterval);
   return {};
 }
@@ -592,15 +564,10 @@ Result<void> Member::on_unregistered_address(NodeId member, const env::Address& 
   return {};
 }
 
-void Member::flush_store_if_due(Index applied) {
-  if (applied > flushed_) {
-    flush_due_ = std::min<Instant>(flush_due_, env_.now() + kFlushDelay);
-  }
-  if (env_.now() < flush_due_ || !has_room_to_flush()) {
+void Member::flush_store_if_due() {
+  if (!flushes_.take_due(backend_->applied_index(), has_room_to_flush(), env_.now())) {
     return;
   }
-  flushed_ = applied;
-  flush_due_ = kNever;
   backend_->read_store(Freshness::kImmediate, [](const rpc::Status& status, kv::Store* store) {
     if (status.ok()) {
       (void)store->begin_flush();  // after an error, the next write fails
@@ -797,7 +764,11 @@ void Member::close() {
   set_timer(flush_timer_, kFlushTimeout);
   runtime_->read_after_stop(
       kStoreGroup, [done = on_actor(&Member::on_flushed)](const Outcome&, StateMachine* store) {
-        done(store != nullptr ? store->flush() : Result<void>{});
+        if (store == nullptr) {
+          done({});
+          return;
+        }
+        done(store->flush());
       });
 }
 

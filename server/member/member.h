@@ -32,6 +32,7 @@
 #include "server/member/admissions.h"
 #include "server/member/commit_watch.h"
 #include "server/member/event_log.h"
+#include "server/member/flush_schedule.h"
 #include "server/member/member_host.h"
 #include "server/member/member_tls.h"
 #include "server/member/peer_survey.h"
@@ -115,7 +116,7 @@ class Member {
   Result<void> on_runtime_event(const NodeEvent& event);
   Result<void> on_refusal(const env::Address& address);
   Result<void> on_unregistered_address(NodeId member, const env::Address& address);
-  void flush_store_if_due(Index applied);
+  void flush_store_if_due();
   [[nodiscard]] bool has_room_to_flush() const;
   Result<void> on_store_disk_full();
   Result<void> check_store_resumes();
@@ -159,8 +160,6 @@ class Member {
   bool is_publishing_ = false;       // publish() waits for its result
   bool is_drained_ = true;           // no client has a running call
   bool awaits_flush_ = false;        // the stop includes a flush of the store, which has not ended
-  Index flushed_;                    // the applied index at the last timed flush
-  Instant flush_due_ = kNever;
   // After a first start, other members may not have started yet. Until this time, that is no
   // warning.
   Instant grace_ends_at_ = Instant::min();
@@ -169,6 +168,7 @@ class Member {
   // Since this time, the store has waited for room although the disk has room.
   Instant store_blocked_since_ = kNever;
   CommitWatch commit_watch_;
+  FlushSchedule flushes_;
   bool has_logged_kept_store_ = false;
   std::stop_source ending_;
 

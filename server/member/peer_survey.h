@@ -41,6 +41,8 @@ class PeerSurvey {
   void check_leader(const Status& status, bool has_leader);
   // Returns whether the cluster had an earlier member at the peer URLs of this applicant.
   [[nodiscard]] bool has_predecessor() const { return has_predecessor_; }
+  // Returns the configuration of the log, as of the last round.
+  [[nodiscard]] const Configuration& configuration() const { return local_.configuration; }
 
  private:
   // Updates `local_`, and then calls `next`.

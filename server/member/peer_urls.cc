@@ -37,23 +37,26 @@ std::string text_of_addresses(const Location& member) {
 }  // namespace
 
 PeerUrls::PeerUrls(env::Env& env, env::Worker& actor, Logger& log, const ServerConfig& config,
-                   env::StreamLayer layer, env::Address advertised)
+                   env::StreamLayer layer)
     : env_(env),
       actor_(actor),
       log_(log),
       config_(config),
       layer_(std::move(layer)),
-      process_id_(hex_of_number(env.random())),
-      advertised_(std::move(advertised)) {}
+      process_id_(hex_of_number(env.random())) {}
 
 std::optional<std::string> PeerUrls::answer(const std::string& data) const {
   return data == kQuestion ? std::optional{process_id_} : std::nullopt;
 }
 
 void PeerUrls::check(const Configuration& configuration, Runtime& runtime) {
-  members_ = Members::of(configuration);
-  if (members_.find(config_.self) == nullptr) {
+  const Members before = std::exchange(members_, Members::of(configuration));
+  const Location* const own = members_.find(config_.self);
+  if (own == nullptr) {
     return;
+  }
+  if (const Location* const earlier = before.find(config_.self)) {
+    has_new_url_ = has_new_url_ || addresses_of(*earlier) != addresses_of(*own);
   }
   if (const auto updated = update_marker();
       !updated && !std::exchange(has_logged_marker_error_, true)) {
@@ -127,7 +130,7 @@ bool PeerUrls::is_valid(NodeId member) const {
 std::vector<env::Address> PeerUrls::addresses_to_ask() const {
   std::vector<env::Address> addresses;
   for (const Location& member : members_.all()) {
-    if ((member.id == config_.self && !member.is_at(advertised_)) ||
+    if ((member.id == config_.self && has_new_url_) ||
         (config_.accepted_peers.contains(member.id) && is_valid(member.id))) {
       std::ranges::copy(addresses_of(member), std::back_inserter(addresses));
     }
@@ -145,9 +148,8 @@ void PeerUrls::on_answers(const std::vector<DiscoveryAnswer>& answers, Runtime& 
       }
       answers_at_its_url[member.id] |= is_of_cluster && answer.report->sender == member.id;
       if (is_of_cluster && answer.report->data == process_id_ && member.id == config_.self &&
-          !member.is_at(advertised_)) {
-        advertised_ = answer.address;
-        runtime.advertise(advertised_);
+          std::exchange(has_new_url_, false)) {
+        runtime.advertise(answer.address);
       }
     }
   }

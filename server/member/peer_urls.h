@@ -1,8 +1,9 @@
 // PeerUrls: finds out who answers at the registered peer URLs, for the two cases in which the log
 // alone would shut out a real member (ADR 45).
 //
-// - This member's own URL differs from its flags, for example after `member update`. If the member
-//   reaches itself at the registered URL, it is no copy, and advertises this URL.
+// - `member update` has changed this member's own URL while it runs. A copy receives no such entry.
+//   But an old host does, so the member advertises the new URL only once it has reached itself
+//   there.
 // - An operator has given --accept-peer-url. The flag has effect while the named member does not
 //   answer at its registered URL, and ends for good when the log changes that URL.
 #pragma once
@@ -28,8 +29,10 @@ class PeerUrls {
  public:
   // The arguments that are references must outlive this object. `layer` adds TLS.
   PeerUrls(env::Env& env, env::Worker& actor, Logger& log, const ServerConfig& config,
-           env::StreamLayer layer, env::Address advertised);
+           env::StreamLayer layer);
 
+  // Notes the configuration with which the member begins to serve.
+  void begin(const Configuration& configuration) { members_ = Members::of(configuration); }
   // Must be called about once a second. `runtime` must exist until `actor` has ended.
   void check(const Configuration& configuration, Runtime& runtime);
   // Returns the data for the report, if the data of a discovery request comes from this class.
@@ -48,8 +51,8 @@ class PeerUrls {
   const ServerConfig& config_;
   const env::StreamLayer layer_;
   const std::string process_id_;  // distinguishes this process from a copy with the same member id
-  env::Address advertised_;
   Members members_;
+  bool has_new_url_ = false;  // at which this member has not reached itself yet
   // The content of the marker: for each flag, the registered addresses that it replaces.
   std::optional<std::map<std::string, std::string>> replaced_;
   std::map<NodeId, bool> is_accepted_;

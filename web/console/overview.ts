@@ -128,8 +128,8 @@ function describeProblem({ kind, member, peer_url: url }: Problem): [string, str
         `${name} 被拒绝连接，因为它的对等地址 ${url} 没有登记。`,
       ),
       say(
-        `That server may be a copy of ${name}; if so, stop it. If it is the real member, run “quorate ctl member update ${id} --peer-urls ${url}”. Without a quorum, first restart all members with --accept-peer-url=${id}=${url}`,
-        `该服务器可能是 ${name} 的克隆，如果是，请停止它。如果它确实是该成员，请运行“quorate ctl member update ${id} --peer-urls ${url}”。没有法定人数时，请先用这个参数重启所有成员：--accept-peer-url=${id}=${url}`,
+        `That server may be a copy of ${name}; if so, stop it. If it is the real member, run “quorate ctl member update ${id} --peer-urls ${url}”. With TLS, it needs a certificate for this address. Without a quorum, first restart all members with this flag, and join several values with commas: --accept-peer-url=${id}=${url}`,
+        `该服务器可能是 ${name} 的克隆，如果是，请停止它。如果它确实是该成员，请运行“quorate ctl member update ${id} --peer-urls ${url}”。使用 TLS 时，它的证书必须包含这个地址。没有法定人数时，请先用这个参数重启所有成员（多个值用逗号连接）：--accept-peer-url=${id}=${url}`,
       ),
     ],
   };

@@ -135,7 +135,7 @@ TEST(RocksEngine, AValueInAClosedTableIsReturnedOnlyByReadsThatMayWait) {
   ASSERT_TRUE(engine.open().has_value());
   std::vector<std::string> keys;
   for (int i = 100; i < 200; ++i) {
-    keys.push_back("r" + std::to_string(i));
+    keys.push_back("a" + std::to_string(i));  // small tables of changes would be merged
     ASSERT_TRUE(engine.write(batch_of(keys.back(), keys.back())).has_value());
     ASSERT_TRUE(engine.flush().has_value());
   }

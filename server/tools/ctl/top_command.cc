@@ -157,7 +157,8 @@ std::string problem_text(const OverviewResponse& overview, const Problem& proble
       return fmt::format(
           "{0} was refused, because its peer URL {1} is not registered. That server may be a copy "
           "of {0}; if so, stop it. If it is the real member, run `quorate ctl member update {2:x} "
-          "--peer-urls {1}`. Without a quorum, first restart all members with "
+          "--peer-urls {1}`. With TLS, it needs a certificate for this address. Without a quorum, "
+          "first restart all members with this flag, and join several values with commas: "
           "--accept-peer-url={2:x}={1}",
           member, printable(problem.peer_url()), problem.member());
     default:

@@ -152,7 +152,7 @@ Result<std::string> check_running_etcd(env::Env& env, MemberPaths& paths, Prefli
   Result<server::ServerConfig> config = invalid("no running etcd is visible");
   if (const auto process = process_with(env.files(), paths.etcd_database())) {
     config = check_flags(env, *process, paths, report);
-    add_result(report, config ? Result<void>{} : config.error(),
+    add_result(report, config.and_then([](const auto& /*config*/) { return Result<void>{}; }),
                "Quorate accepts the flags and the certificates of the running etcd");
   } else {
     add_line(report, "note",
