@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "server/store/command_codec.h"
+#include "server/store/execution_check.h"
 #include "server/store/record_format.h"
 #include "server/store/store_progress.h"
 #include "server/store/store_transfer.h"
@@ -157,6 +158,7 @@ class Salvage {
       const auto progress = StoreProgress::read(damaged_);
       QUORATE_RETURN_IF_ERROR(progress);
       last_ = metadata_.compacted = progress->revision;
+      losses_.index_growth = progress->index_growth;
       for (const std::string_view key : {kPositionKey, kSettingsKey}) {
         QUORATE_RETURN_IF_ERROR(copy(key, std::string{key} + '\0'));
       }
@@ -195,6 +197,7 @@ class Salvage {
       Revision& newest = newest_[digest_of_key(summary.key)];
       const bool is_newer = summary.info.revision() > newest;
       if (is_newer) {
+        losses_.history_bytes += cost_of(summary.info.record_size);
         skipped_.erase(std::exchange(newest, summary.info.revision()));
         metadata_.compacted = std::max(metadata_.compacted, summary.info.main);
       }
@@ -269,6 +272,7 @@ class Salvage {
   }
 
   Result<void> import(const Summary& summary, std::string_view value) {
+    losses_.history_bytes -= std::min<std::uint64_t>(losses_.history_bytes, value.size());
     if (summary.lease != 0 &&
         metadata_.leases.try_emplace(summary.lease, LeaseTerms{kTtlOfLostLease}).second) {
       losses_.leases = true;
@@ -379,6 +383,16 @@ class LostInputs {
   const bool has_unknown_keys_;
 };
 
+// Returns whether a quota may have refused the request, although it fits into the smaller store.
+bool may_exceed_quota(const Store& store, const StoreLosses& losses, const Request& request) {
+  const ClusterSettings& settings = store.settings();
+  const std::uint64_t cost = cost_of(store.keys(), request);
+  return cost > 0 && !settings.is_active(AlarmKind::kNoSpace) &&
+         ((settings.quota() > 0 &&
+           store.bytes() + losses.history_bytes + cost > settings.quota()) ||
+          store.keys().index_growth() + losses.index_growth >= settings.index_quota().growth);
+}
+
 }  // namespace
 
 Result<StoreLosses> salvage_store(const EngineReader& damaged, StorageEngine& into) {
@@ -390,7 +404,8 @@ Result<bool> depends_on_losses(Store& store, const StoreLosses& losses, std::str
   if (!decoded) {
     return losses.position;
   }
-  if (losses.position || (losses.auth && !decoded->caller.server)) {
+  if (losses.position || (losses.auth && !decoded->caller.server) ||
+      may_exceed_quota(store, losses, decoded->request)) {
     return true;
   }
   return std::visit(LostInputs{store, losses}, decoded->request);

@@ -32,8 +32,11 @@ struct StoreLosses {
   // Changes of unknown keys may be lost in these revisions. Such a key is missing, has an older
   // value, or exists although it was deleted.
   std::vector<Revisions> revisions;
-  bool auth = false;      // all users and roles are lost, and authentication is disabled
-  bool leases = false;    // some leases are lost, or at least their TTLs
+  bool auth = false;    // all users and roles are lost, and authentication is disabled
+  bool leases = false;  // some leases are lost, or at least their TTLs
+  // The quotas of the member also counted these amounts, which the new store lacks.
+  std::uint64_t history_bytes = 0;
+  std::uint64_t index_growth = 0;
   bool position = false;  // it is unknown which entries of the log the store contains
 };
 

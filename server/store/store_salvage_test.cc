@@ -228,6 +228,15 @@ TEST_F(StoreSalvage, TheLogEndsBeforeATransactionThatReadsTheHistory) {
   EXPECT_EQ(applied, 1);
 }
 
+TEST_F(StoreSalvage, TheLogEndsBeforeAPutThatFitsOnlyWithoutTheHistory) {
+  const std::string large(100'000, 'v');
+  put("large", large);
+  erase("large");
+  apply(QuotaRequest{store().bytes() + large.size() / 2});
+  salvage({PutRequest{"a", "v"}, PutRequest{"b", large}});
+  EXPECT_EQ(applied, 1);
+}
+
 TEST_F(StoreSalvage, TheLossOfUsersLeasesAndThePositionIsReported) {
   apply(LeaseGrantRequest{7, 60});
   apply(RoleAddRequest{"reader"});
