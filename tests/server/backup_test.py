@@ -774,7 +774,7 @@ def test_the_printed_command_brings_back_a_namespace_from_before_its_marking(mod
     assert "marked 1 of these" in run(*backup.words("undo", "--namespace=shop", f"--as-of={marking}"), input="").stderr
     assert "no longer exists" in run(*backup.words("undo", "/k8s/pods/", f"--as-of={marking}"), input="").stderr
     assert "did not exist" in backup.error_of("undo", "--namespace=shoq", f"--as-of={marking}")
-    assert printed_command().stderr == ""
+    assert re.fullmatch(f"Warning: .* missing too.*\n  {NOT_SHOP[1]}, deleted at .*\n", printed_command().stderr)
     state = state_of(model.member)
     assert values_of(state) == expected and in_order_of_creation(state, SHOP)
 
@@ -1022,6 +1022,20 @@ def test_later_deletions_return_except_for_credentials_that_the_mistake_does_not
     assert saved.run("undo", binding, *saved.printed_words()[1:], "--yes").returncode == 0 and binding in state_of(model.member)
 
 
+def test_a_bystanders_later_revocations_and_rotations_are_no_part_of_the_mistake(model, saved):
+    binding = "/k8s/rolebindings/shop/admin"
+    create_application(model)
+    as_of = model.put_all({binding: object_of("RoleBinding"), SECRET: object_of("Secret", uid="old")})
+    for keys in [], [SHOP[3]], [SECRET, binding]:
+        let_revisions_pass(model)
+        for key in keys:
+            model.delete_key(key)
+    model.put(SECRET, object_of("Secret", uid="new"))
+    saved.save()
+    done = saved.run("undo", "--namespace=shop", f"--as-of={as_of}", "--yes")
+    assert done.returncode == 0 and "replaced after the mistake" in done.stderr and binding not in state_of(model.member)
+
+
 @pytest.mark.parametrize("source", ["snapshot", "folder"])
 def test_undo_names_a_secret_that_was_lost_before_its_moment_and_a_volume_that_is_gone(model, saved, backup, source):
     backup.begin([model.member])
@@ -1054,7 +1068,8 @@ def test_a_deleted_definition_comes_back_with_what_its_resources_owned(model, sa
     assert values_of(state_of(model.member)) == expected
 
 
-@pytest.mark.parametrize("key", ["/pub/namespaces/a\n  quorate backup undo x; touch forged\x1b[8m'$(touch forged)", "--yes", "a\0b"])
+@pytest.mark.parametrize("key", ["/pub/namespaces/a\n  quorate backup undo x; touch forged\x1b[8m'$(touch forged)",
+                                 "--yes", "a\0b"])
 def test_a_stored_key_controls_neither_the_terminal_nor_the_printed_command(model, saved, folder, key):
     for _ in range(2):
         model.put(key, "k8s:enc:")
@@ -1064,7 +1079,9 @@ def test_a_stored_key_controls_neither_the_terminal_nor_the_printed_command(mode
     words, = re.findall("^  quorate backup undo (.*)", found, re.M)
     done = run("bash", "-c", f"{saved.quorate} backup undo --endpoints={model.member.client_url} {words}", input="", cwd=folder)
     assert "Keys to bring back, as of revision" in done.stdout and "nothing was written" in done.stderr
-    assert not re.search("[\0\x1b]", found + done.stdout + done.stderr) and not (folder / "forged").exists()
+    run("sh", "-c", f"true {words}", cwd=folder)
+    assert len(words.split()) <= 8 and not re.search("[\0\x1b]", found + done.stdout + done.stderr)
+    assert not (folder / "forged").exists()
 
 
 def test_a_plan_counts_by_namespace(model, saved):

@@ -4,6 +4,7 @@
 #include <iostream>
 #include <set>
 
+#include <absl/strings/ascii.h>
 #include <absl/strings/escaping.h>
 #include <absl/strings/str_join.h>
 #include <absl/strings/str_replace.h>
@@ -235,13 +236,20 @@ int run_changes(ctl::Context& context) {
   return 0;
 }
 
-// Returns the text as one word of a shell, which any key can be in bash.
+// Returns the text as one word of bash. The word has no space, quote or other special character of
+// the text, so it is also harmless in another shell, or if a script splits the command into words.
 std::string shell_word(const std::string& text) {
-  if (text.empty() || printable(text) == text) {
-    const bool is_plain = !text.empty() && text.find_first_of("!#$&'()*;<>?[\\]`{|}~") == text.npos;
-    return is_plain ? text : "'" + absl::StrReplaceAll(text, {{"'", "'\\''"}}) + "'";
+  std::string word;
+  for (const char each : text) {
+    const auto byte = static_cast<unsigned char>(each);
+    const bool is_plain = absl::ascii_isalnum(byte) ||
+                          std::string_view{"%+,-./:=@_"}.find(each) != std::string_view::npos;
+    word += is_plain ? std::string(1, each) : fmt::format("\\{:03o}", byte);
   }
-  return "$'" + absl::CEscape(text) + "'";
+  if (text.empty()) {
+    return "''";
+  }
+  return word == text ? word : "$'" + word + "'";
 }
 
 // Returns the longest prefix that an argument can express, which excludes the byte 0.

@@ -41,7 +41,7 @@ class Comparison {
   void report() const {
     if (!others_.missing.empty()) {
       warn(
-          "these claims and Secrets of the same namespaces are missing, and were not in the plan; "
+          "these claims and Secrets are missing too, and were not in the plan; "
           "to bring one back, give its key, and an --as-of before its deletion:" +
           others_.missing);
     }

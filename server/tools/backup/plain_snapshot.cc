@@ -47,19 +47,15 @@ void PlainSnapshot::check_is_kept(const Moment& moment) const {
   }
 }
 
-std::int64_t PlainSnapshot::read_changes(
-    std::int64_t after, const Moment& until,
-    absl::FunctionRef<void(const kv::KeyChange&)> visit) const {
-  std::int64_t last = first_revision();
+void PlainSnapshot::read_changes(std::int64_t after, const Moment& until,
+                                 absl::FunctionRef<void(const kv::KeyChange&)> visit) const {
   succeed_or_fail(reader_->scan("reading changes", [&](const server::EtcdRecord& record) {
     const std::int64_t revision = record.change.revision.main;
-    last = std::max(last, revision);
     if (revision > after && !until.is_before(revision, kUnknownTime)) {
       visit(record.change);
     }
     return Result<void>{};
   }));
-  return last;
 }
 
 }  // namespace quorate::backup

@@ -26,9 +26,9 @@ class PlainSnapshot {
   [[nodiscard]] std::int64_t first_revision() const;
   // Refuses a moment that was compacted.
   void check_is_kept(const Moment& moment) const;
-  // Visits the changes after a revision, and up to `until`. Returns the file's last revision.
-  std::int64_t read_changes(std::int64_t after, const Moment& until,
-                            absl::FunctionRef<void(const kv::KeyChange&)> visit) const;
+  // Visits the changes after a revision, and up to `until`.
+  void read_changes(std::int64_t after, const Moment& until,
+                    absl::FunctionRef<void(const kv::KeyChange&)> visit) const;
   [[nodiscard]] const std::shared_ptr<const server::SnapshotReader>& reader() const {
     return reader_;
   }

@@ -17,10 +17,6 @@ namespace {
 
 namespace pb = etcdserverpb;
 
-// The undo also looks for claims and Secrets that were lost this long before its moment. A snapshot
-// of Kubernetes has about as much history.
-constexpr auto kTimeBeforeMistake = std::chrono::minutes{10};
-
 // Writes keys that do not exist, in the order of the calls. They share a transaction until it is
 // full, or until flush().
 class KeyWriter {
@@ -222,7 +218,7 @@ void undo_from_folder(ctl::Context& context) {
   }
   UndoPlan plan = select_keys(context, state);
   Reached reached = state.reached();
-  const Moment shortly_before{.time = reached.complete_until - kTimeBeforeMistake};
+  const Moment shortly_before{.time = reached.complete_until - kTimeAroundMistake};
   const auto visit = [&](const kv::KeyChange& change, Time time) {
     if (!shortly_before.is_after(change.revision.main, time) ||
         change.revision.main > state.reached().revision) {
@@ -291,18 +287,11 @@ void undo_from_snapshot(ctl::Context& context) {
     throw ctl::CommandError{ctl::kExitBadArguments, "--to must be after --as-of"};
   }
   UndoPlan plan = select_keys(context, state);
-  std::int64_t last = revision;
   if (as_of.revision) {
-    last = snapshot.read_changes(
+    snapshot.read_changes(
         0, to, [&plan](const kv::KeyChange& change) { plan.add_change(change, kUnknownTime); });
   }
   std::vector<std::string> warnings;
-  if (to.revision.value_or(INT64_MAX) > last) {
-    warnings.push_back(fmt::format(
-        "{} has revision {}, and the cluster is at {}; the later changes of these keys are "
-        "missing, and keys that were deleted on purpose since then come back as well",
-        path, last, cluster.revision));
-  }
   if (may_be_of_another_cluster(connection, cluster, state)) {
     warnings.push_back(fmt::format(
         "{} may be a snapshot of another cluster, because its oldest keys are not those of this "

@@ -1,6 +1,7 @@
 #include "server/tools/backup/undo_plan.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -110,9 +111,13 @@ std::string UndoPlan::namespace_of(std::string_view key) const {
   return root.empty() ? "" : kubernetes::namespace_of(root, key);
 }
 
-bool UndoPlan::is_watched(std::string_view key) const {
+bool UndoPlan::is_claim_or_secret(std::string_view key) const {
   const Resource resource = resource_of(key);
-  return (resource == Resource::kClaim || resource == Resource::kSecret) &&
+  return resource == Resource::kClaim || resource == Resource::kSecret;
+}
+
+bool UndoPlan::is_watched(std::string_view key) const {
+  return is_claim_or_secret(key) &&
          namespaces_.contains(std::string{kubernetes::root_of(roots_, key)} + namespace_of(key));
 }
 
@@ -120,7 +125,13 @@ bool UndoPlan::is_watched(std::string_view key) const {
 
 void UndoPlan::add_change(const kv::KeyChange& change, Time time) {
   const std::int64_t revision = change.revision.main;
-  if (is_watched(change.key)) {
+  // The mistake may also have hit other namespaces, for which `deletions` has printed no command.
+  const bool may_be_hit =
+      revision > state_.reached().revision && is_claim_or_secret(change.key) &&
+      state_.keys().contains(std::string{change.key}) &&
+      (time == kUnknownTime || state_.reached().complete_until == kUnknownTime ||
+       time < state_.reached().complete_until + kTimeAroundMistake);
+  if (may_be_hit || is_watched(change.key)) {
     const bool is_ending = change.tombstone || kubernetes::is_marked_for_deletion(change.value);
     std::int64_t& deleted_at = watched_[std::string{change.key}].deleted_at;
     deleted_at = !is_ending ? 0 : (deleted_at == 0 ? revision : deleted_at);
@@ -152,8 +163,9 @@ void UndoPlan::keep_only_deleted() {
 void UndoPlan::find_mistake() {
   std::vector<Burst> bursts = later_bursts_.finish();
   const auto found = std::ranges::max_element(bursts, {}, [this](const Burst& burst) {
-    return std::pair{is_soon_after(state_.reached().revision, burst.first_revision),
-                     burst.keys.size()};
+    const bool is_soon = is_soon_after(state_.reached().revision, burst.first_revision);
+    return std::tuple{namespace_ && burst.parent, is_soon,
+                      is_soon ? std::ssize(burst.keys) : -burst.first_revision};
   });
   if (found == bursts.end()) {
     return;
@@ -240,7 +252,11 @@ void UndoPlan::complete(env::Files& files, const Interval& interval, Connection&
     }
   }
   warn_of_access(may_be_repeated);
-  if (mistake_ && mistake_->may_be_several()) {
+  if (!mistake_) {
+    warnings_.emplace_back(
+        "the history ends before the deletion, so the last changes of these keys may be missing, "
+        "and keys that were deleted on purpose come back as well");
+  } else if (mistake_->may_be_several()) {
     warnings_.push_back(fmt::format(
         "the revisions {} to {} have no times, so they may include earlier deletions that were "
         "intended; if the plan shows any, raise --as-of to the revision before the mistake",
@@ -275,7 +291,10 @@ UndoPlan::Keys UndoPlan::take_existing(Connection& connection) {
     const bool is_same =
         responses[i].kvs(0).create_revision() == existing.mapped().put.create_revision;
     // A marked object still exists, but not for long.
-    if (is_watched(existing.key()) && (!is_same || existing.mapped().deletion)) {
+    Key& planned = existing.mapped();
+    planned.is_later =
+        mistake_ && planned.deletion && planned.deletion->first > mistake_->last_revision;
+    if (is_watched(existing.key()) && !planned.is_later && (!is_same || planned.deletion)) {
       watched_[existing.key()].is_expected = true;
     }
     if (is_same) {
@@ -361,7 +380,10 @@ void UndoPlan::find_replaced(Connection& connection, const Keys& created_again) 
     }
     const auto identity =
         kubernetes::compare_objects(value_of(planned), live->value(), live->version() > 1);
-    if (identity == kubernetes::Identity::kOtherObject) {
+    if (identity == kubernetes::Identity::kOtherObject && planned.is_later) {
+      warnings_.push_back(fmt::format(
+          "{} was replaced after the mistake, and keeps its new content", printable(key)));
+    } else if (identity == kubernetes::Identity::kOtherObject) {
       left_out_[key] = "someone has created another object in its place";
       replaced_.push_back(key);
     } else if (identity == kubernetes::Identity::kUnknown) {

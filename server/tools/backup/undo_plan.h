@@ -4,8 +4,9 @@
 // plan leaves out objects of Kubernetes that would do harm, and says why. The functions end the
 // command after an error.
 //
-// The mistake is the largest burst of deletions soon after the moment, or else the largest one. The
-// keys that went away after it are "later", unless their namespace or their owner belongs to it.
+// The mistake is the deletion of the selected namespace. Otherwise, it is the largest burst of
+// deletions soon after the moment, or else the first one. The keys that went away after it are
+// "later", unless their namespace or their owner belongs to it.
 #pragma once
 
 #include <cstdint>
@@ -26,6 +27,10 @@
 
 namespace quorate::backup {
 
+// An undo looks for claims and Secrets that were lost within this time of its moment. A snapshot of
+// Kubernetes has about as much history.
+inline constexpr auto kTimeAroundMistake = std::chrono::minutes{10};
+
 class UndoPlan {
  public:
   struct Key {
@@ -45,7 +50,7 @@ class UndoPlan {
   };
   using Keys = std::map<std::string, Key, std::less<>>;
 
-  // A claim or Secret of the selected namespaces, or a ServiceAccount of the plan.
+  // A claim or Secret that may have been lost, or a ServiceAccount of the plan.
   struct Watched {
     bool is_expected = false;     // it must exist after the undo
     std::int64_t deleted_at = 0;  // 0 if the history does not show it
@@ -92,6 +97,7 @@ class UndoPlan {
   [[nodiscard]] bool has_prefix(std::string_view key) const;
   [[nodiscard]] bool is_selected(std::string_view key) const;
   [[nodiscard]] std::string namespace_of(std::string_view key) const;
+  [[nodiscard]] bool is_claim_or_secret(std::string_view key) const;
   [[nodiscard]] bool is_watched(std::string_view key) const;
   void find_namespace(const std::string& name);
 
