@@ -4,7 +4,7 @@ set_property(GLOBAL PROPERTY QUORATE_MODULES "")
 set_property(GLOBAL PROPERTY QUORATE_TESTS "")
 set_property(GLOBAL PROPERTY QUORATE_THREAD_TESTS "")
 
-# quorate_module(<name> FOLDERS <folder>... [DEPS <module>...] [LINK <target>...] [THREADS] [LONG <filter>])
+# quorate_module(<name> FOLDERS <folder>... [DEPS <module>...] [LINK <target>...] [THREADS] [LONG <filter>] [BATCH <number>])
 # Compiles the sources of the folders into the library quorate_<name>, and their *_test.cc into the program
 # <name>_test. A new file needs no change in CMakeLists.txt.
 # FOLDERS, DEPS: a folder may include the folders that are listed before it, and the modules in DEPS, which must be
@@ -12,8 +12,9 @@ set_property(GLOBAL PROPERTY QUORATE_THREAD_TESTS "")
 # LINK: external libraries.
 # THREADS: the tests use threads, and also run with ThreadSanitizer.
 # LONG: a GoogleTest filter for tests that take minutes with sanitizers. `make test` and `./dev test asan` omit them.
+# BATCH: a unity build compiles at most this many sources as one file, so that no compiler needs more than 1.5 GB.
 function(quorate_module name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "THREADS" "LONG" "FOLDERS;DEPS;LINK")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "THREADS" "LONG;BATCH" "FOLDERS;DEPS;LINK")
   list(TRANSFORM arg_FOLDERS APPEND "/*.cc" OUTPUT_VARIABLE patterns)
   file(GLOB sources CONFIGURE_DEPENDS ${patterns})
   set(tests ${sources})
@@ -24,7 +25,10 @@ function(quorate_module name)
   set(scope PUBLIC)
   if(sources)
     add_library(${library} STATIC ${sources})
-    set_target_properties(${library} PROPERTIES UNITY_BUILD ${QUORATE_UNITY} UNITY_BUILD_BATCH_SIZE 0)
+    if(NOT arg_BATCH)
+      set(arg_BATCH 0)
+    endif()
+    set_target_properties(${library} PROPERTIES UNITY_BUILD ${QUORATE_UNITY} UNITY_BUILD_BATCH_SIZE ${arg_BATCH})
     foreach(source IN LISTS QUORATE_APART)
       set_source_files_properties("${PROJECT_SOURCE_DIR}/${source}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
     endforeach()

@@ -24,6 +24,7 @@ quorate_module(server_logging
   LINK fmt::fmt absl::strings absl::time nlohmann_json::nlohmann_json ZLIB::ZLIB)
 quorate_module(server
   FOLDERS api auth stats cluster calls watch lease lock etcd_snapshot maintenance monitoring services
+  BATCH 14
   DEPS server_logging server_grpc server_proto runtime store wire raft env_tls env_posix env base
   LINK absl::strings nlohmann_json::nlohmann_json OpenSSL::Crypto quorate_crypt)
 quorate_module(member

@@ -18,6 +18,8 @@ quorate_module(transport FOLDERS transport DEPS wire raft env base)
 quorate_module(runtime
   FOLDERS runtime/common runtime/peers runtime/repair runtime/workers runtime/replica runtime/driver runtime
   DEPS raft wal transport wire env base)
+# GCC would need 1.7 GB for this module. It collects its garbage earlier, because a split would separate hot functions.
+target_compile_options(quorate_runtime PRIVATE $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-expand=25>)
 quorate_module(library
   FOLDERS machine node client
   THREADS

@@ -4,6 +4,7 @@
 
 #include <functional>
 
+#include "base/result.h"
 #include "raft/member_test.h"
 
 namespace quorate::rules {
