@@ -13,7 +13,7 @@ help:
 	@echo "Quorate: Raft in C++, as a library and as a server for etcd's clients."
 	@echo "On Debian and Ubuntu, these commands install the packages that they need."
 	@echo
-	@echo "  make demo    show an election, a write and a failover, and run the tests of MIT's course"
+	@echo "  make demo    simulate an election, writes and a failover, and run a port of the tests of MIT's course"
 	@echo "  make play    build the playground, and open it in a browser"
 	@echo "  make counter build the library and the README's replicated counter (build/bin/counter)"
 	@echo "  make run     build and start a cluster of three servers on this machine; Ctrl-C stops it"

@@ -1,11 +1,12 @@
-// `quorate-lab demo`: shows a cluster of three members in virtual time, in five scenes. For each
-// scene, it prints the important lines of the core's trace.
+// `quorate-lab demo`: simulates a cluster of three members, and tells what happens in plain words.
+// Each name and time in the story comes from the core's trace.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <CLI/CLI.hpp>
-#include <cstdio>
-#include <initializer_list>
+#include <algorithm>
+#include <set>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "lab/cli/commands.h"
@@ -26,41 +27,110 @@ sim::CoreCluster::Setup three_nodes() {
 class Demo {
  public:
   Demo() {
-    cluster_.trace_to([this](const std::string& line) { show(line); });
+    cluster_.trace_to([this](const std::string& line) { trace_.push_back({now_, line}); });
   }
 
   int play() {
-    elect();
-    const NodeId first = replicate();
-    lose(first);
-    const NodeId second = go_on();
-    heal(first);
-    return close(second);
+    fmt::print("Three Raft nodes, simulated in one process. `make counter` runs real ones.\n\n");
+    const NodeId first = elect("Election");
+    show_heartbeats(first);
+    write(first, "x=1");
+    crash(first);
+    write(elect(""), "x=2");
+    restart(first);
+    return show_states();
   }
 
  private:
-  // Begins a scene: prints the caption, and selects the trace lines to print. These are all lines
-  // that begin with `who` and contain one of the texts in `wanted`.
-  void scene(const char* caption, std::initializer_list<std::string_view> wanted,
-             std::string who = {}) {
-    std::printf("%s%s\n", shown_ == 0 ? "" : "\n", caption);
-    wanted_ = wanted;
-    who_ = std::move(who);
+  struct Line {
+    Duration time;
+    std::string text;  // begins with the node, as in `[n1 leader t1]`
+  };
+
+  NodeId elect(std::string_view scene) {
+    trace_.clear();
+    const NodeId leader = wait_for_leader();
+    tell(scene, "became candidate", "{} hears no leader, and asks for votes in term {}.",
+         who("became candidate"), cluster_.at(leader).term.value());
+    tell("", "became leader", "With the vote of {}, {} becomes the leader.",
+         who("  vote-answer ->"), name_of(leader));
+    return leader;
   }
 
-  void show(const std::string& line) {
-    if (!line.starts_with(who_)) {
-      return;
-    }
-    for (const std::string_view part : wanted_) {
-      if (line.find(part) != std::string::npos) {
-        const double now = static_cast<double>(now_.count()) / 1000;
-        std::printf("%8.1f ms  %s\n", now, line.c_str());
-        ++shown_;
-        return;
-      }
+  void show_heartbeats(NodeId leader) {
+    for (const char* scene : {"Heartbeats", ""}) {
+      trace_.clear();
+      run_for(cluster_.setup().options.heartbeat_interval);
+      tell(scene, "<- heartbeat from", "{} sends a heartbeat, so {} keep following.",
+           name_of(leader), who("<- heartbeat from"));
     }
   }
+
+  void write(NodeId leader, const std::string& command) {
+    trace_.clear();
+    cluster_.apply({{}, sim::ProposeAt{leader, RequestId{++requests_}, command}});
+    scheduler_.stabilize();
+    run_for(Duration{5000});
+    tell("Write", "propose", "A client writes {}. {} sends it to {}.", command, name_of(leader),
+         who("<- append from"));
+    tell("", "commit index", "A majority has it on disk, so {} commits it.", name_of(leader));
+  }
+
+  void crash(NodeId leader) {
+    trace_.clear();
+    cluster_.apply({{}, sim::Crash{leader, 0}});
+    tell("Failover", "crashed", "{} crashes, and its heartbeats stop.", who("crashed"));
+  }
+
+  void restart(NodeId node) {
+    trace_.clear();
+    cluster_.apply({{}, sim::Restart{node}});
+    run_for(Duration{400'000});
+    tell("Recovery", "restarted", "{} restarts with the log on its disk.", name_of(node));
+    tell("", "became follower", "{} follows {}, which sends it the missed write.", name_of(node),
+         name_of(cluster_.at(node).leader));
+  }
+
+  int show_states() {
+    std::vector<std::string> states;
+    bool are_equal = !cluster_.violation() && is_complete_;
+    for (const NodeId node : cluster_.nodes()) {
+      are_equal = are_equal && cluster_.machine(node) == cluster_.machine(cluster_.nodes().front());
+      states.push_back(
+          fmt::format("{} has {}", name_of(node), cluster_.machine(node).last_command));
+    }
+    fmt::print("{:<20}{}.\n", "Result", fmt::join(states, ", "));
+    if (!are_equal) {
+      fmt::print("The run differs from this story. That is a bug. {}\n",
+                 cluster_.violation().value_or(""));
+    }
+    return are_equal ? 0 : 1;
+  }
+
+  // Prints a sentence with the time of the first line of the trace that contains `event`.
+  template <class... Arguments>
+  void tell(std::string_view scene, std::string_view event,
+            fmt::format_string<const Arguments&...> sentence, const Arguments&... arguments) {
+    const auto line = std::ranges::find_if(
+        trace_, [event](const Line& each) { return each.text.find(event) != std::string::npos; });
+    is_complete_ = is_complete_ && line != trace_.end();
+    const Duration time = line == trace_.end() ? now_ : line->time;
+    fmt::print("{:<11}{:>4} ms  {}\n", scene, time.count() / 1000,
+               fmt::format(sentence, arguments...));
+  }
+
+  // Returns the nodes whose lines contain `event`, such as `n2 and n3`.
+  [[nodiscard]] std::string who(std::string_view event) const {
+    std::set<std::string> names;
+    for (const Line& line : trace_) {
+      if (line.text.find(event) != std::string::npos) {
+        names.insert(line.text.substr(1, line.text.find(' ') - 1));
+      }
+    }
+    return fmt::to_string(fmt::join(names, " and "));
+  }
+
+  static std::string name_of(NodeId node) { return fmt::format("n{}", node.value()); }
 
   void run_for(Duration time) {
     const Duration began = now_;
@@ -68,92 +138,21 @@ class Demo {
     now_ = began + time;
   }
 
-  // Runs until a node leads and has committed its whole log. Returns that node.
+  // Runs until a node leads, and the others know it.
   NodeId wait_for_leader() {
-    for (int i = 0; i < 5000 && !cluster_.violation(); ++i) {
+    for (int i = 0; i < 5000 && sim::leader_of(cluster_, cluster_.nodes()) == kNoNode; ++i) {
       run_for(Duration{1000});
-      const NodeId leader = this->leader();
-      if (leader != kNoNode && cluster_.at(leader).committed == cluster_.at(leader).last.index) {
-        wanted_.clear();
-        run_for(Duration{5000});  // the others learn of it
-        return leader;
-      }
     }
-    return kNoNode;
-  }
-
-  [[nodiscard]] NodeId leader() const { return sim::leader_of(cluster_, cluster_.nodes()); }
-
-  void propose(NodeId node, const char* payload) {
-    cluster_.apply({{}, sim::ProposeAt{node, RequestId{++requests_}, payload}});
-    scheduler_.stabilize();
-  }
-
-  void elect() {
-    scene(
-        "1. Three nodes start. The first one whose election timeout expires asks for pre-votes, "
-        "then for votes,\n   and becomes the leader.",
-        {"became pre-c", "became c", "became l", " request-vote ->", "]   vote-answer ->"});
-    wait_for_leader();
-  }
-
-  NodeId replicate() {
-    const NodeId leader = this->leader();
-    scene(
-        "2. A client writes x=1. The leader and its followers write to their disks at the same "
-        "time. Two copies are enough\n   to commit.",
-        {"propose", "write", "append ->", "append-accepted ->", "commit index"});
-    propose(leader, "x=1");
     run_for(Duration{5000});
-    return leader;
-  }
-
-  void lose(NodeId leader) {
-    scene("3. The leader crashes. The others receive no more heartbeats, and elect a new leader.",
-          {"crashed", "became pre-c", "became c", "became l", "]   vote-answer ->"});
-    cluster_.apply({{}, sim::Crash{leader, 0}});
-    wait_for_leader();
-  }
-
-  NodeId go_on() {
-    const NodeId leader = this->leader();
-    scene("4. A client writes x=2. Two of three nodes are a majority, so the write succeeds.",
-          {"propose", "append-accepted ->", "commit index"});
-    propose(leader, "x=2");
-    run_for(Duration{5000});
-    return leader;
-  }
-
-  void heal(NodeId old) {
-    scene("5. The old leader restarts as a follower, and receives the entry that it has missed.",
-          {"started", "became f", "rejected ->", "write number", "accepted ->", "apply"},
-          "[n" + std::to_string(old.value()) + " ");
-    cluster_.apply({{}, sim::Restart{old}});
-    run_for(Duration{400'000});
-  }
-
-  int close(NodeId leader) {
-    std::printf("\nAll three nodes must have the same state now:\n");
-    bool equal = !cluster_.violation() && leader != kNoNode;
-    for (const NodeId node : cluster_.nodes()) {
-      equal = equal && cluster_.machine(node) == cluster_.machine(leader);
-      std::printf("  %-64s state %016llx\n", describe(cluster_.at(node)).c_str(),
-                  static_cast<unsigned long long>(cluster_.machine(node).digest));
-    }
-    if (!equal) {
-      std::printf("\nThey differ. This is a bug: %s\n", cluster_.violation().value_or("").c_str());
-      return 1;
-    }
-    return 0;
+    return sim::leader_of(cluster_, cluster_.nodes());
   }
 
   sim::CoreCluster cluster_{three_nodes()};
   sim::Disturbances disturbances_;  // none
   sim::Scheduler scheduler_{cluster_, disturbances_};
   Duration now_{0};
-  std::vector<std::string_view> wanted_;
-  std::string who_;
-  int shown_ = 0;
+  std::vector<Line> trace_;  // of the current scene
+  bool is_complete_ = true;  // each told event has happened
   std::uint64_t requests_ = 0;
 };
 

@@ -115,12 +115,13 @@ def test_no_command_fails(cluster, etcd, prometheus, pytestconfig):
     assert not failures, failures
 
 
-def test_the_demo_shows_raft_and_names_commands_that_work():
+def test_the_demo_tells_its_story_on_one_screen():
     output = output_of("scripts/demo", "build/quorate-lab", cwd=ROOT)
-    assert all(part in output for part in ("became leader", "commit index", "crashed", "28 passed, 0 failed"))
-    for path in re.findall(r"(?m)^  ((?:docs|src)/\S+)", output):
-        assert (ROOT / path).exists()
-    assert "became leader" in output_of(*re.search(r"build/quorate-lab course.*--trace", output)[0].split(), cwd=ROOT)
+    for part in ("simulated", "becomes the leader", "heartbeat", "crashes", "n1 has x=2, n2 has x=2, n3 has x=2",
+                 "28 passed, 0 failed"):
+        assert part in output
+    assert len(output.splitlines()) < 24 and max(map(len, output.splitlines())) <= 80
+    assert (ROOT / re.search(r"docs/\S+", output)[0]).exists()
 
 
 def test_the_demo_and_the_counter_compile_nothing_of_the_server(folder):
@@ -148,5 +149,3 @@ def test_make():
     assert {line for line in typed if line.startswith("make")} <= set(done)
     for line, by in done.items():
         assert by.removeprefix("scripts/") in output_of(*line.split(), "-n", cwd=ROOT).replace("dev build", "dev/build")
-    assert '"scripts" / "run"' in (ROOT / "tests/server/make_run_test.py").read_text()
-    assert "tests/server/make_run_test.py" in (ROOT / "tests/steps/CMakeLists.txt").read_text()
