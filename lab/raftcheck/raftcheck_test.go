@@ -218,7 +218,8 @@ func TestAFailureInLabrpcNamesTheLineOfTheCall(t *testing.T) {
 	raftcheck(t, copyCourse(t), "-run Wrong|Exit -seeds 1", 1, "5 of 5 runs failed",
 		`the RPC "Raft.requestVote" has no handler`, "[Raft.AppendEntries Raft.RequestVote]"+in("wrong name"),
 		"passes raft.VoteArgs, but its handler takes *raft.VoteArgs"+in("no pointer"), in("wrong arguments"), in("wrong reply"),
-		"gave up in term 1"+in("exit"), "TestExit printed: labgob error: lower-case field term")
+		"gave up in term 1"+in("exit"), "TestExit printed: labgob error: lower-case field term",
+		"TestExit printed: warning: term changed")
 }
 
 func TestTheFrameworksOf2025And2026Work(t *testing.T) {

@@ -53,20 +53,20 @@ type result struct {
 	samples   []probe.Sample
 	doubts    []probe.Doubt
 	spins     []string
-	warnings  []string // of labgob
+	warnings  []string // of labgob and the tester
 }
 
-// labgob only prints these lines, although they are the cause of many failures.
-var labgobWarning = regexp.MustCompile(`labgob (error|warning): .*`)
+// labgob and the tester only print these lines, although they show real bugs.
+var courseWarning = regexp.MustCompile(`labgob (error|warning): .*|warning: term changed even though there were no failures`)
 
 // clockStopped is the error of a run whose virtual time does not advance.
 type clockStopped struct{ where string }
 
 func (e *clockStopped) Error() string {
 	if e.where == "" {
-		return "a goroutine spins or waits for the operating system, which stops the virtual clock"
+		return "a goroutine spins or waits for the operating system, which stops the virtual clock, or the machine is overloaded"
 	}
-	return "a goroutine spins in " + e.where + ", which stops the virtual clock"
+	return "a goroutine spins in " + e.where + ", which stops the virtual clock, or the machine is overloaded"
 }
 
 func (r *runner) runProcess(ctx context.Context, build *build, job job) (*result, error) {
@@ -105,7 +105,7 @@ func (r *runner) runProcess(ctx context.Context, build *build, job job) (*result
 	}
 	outcome := &result{job: job, isVirtual: isVirtual, doubts: append([]probe.Doubt{}, r.doubts...)}
 	outcome.verdict = verdictOf(text, command.ProcessState, limit, settings.Folders)
-	outcome.warnings = labgobWarning.FindAllString(text, 5)
+	outcome.warnings = courseWarning.FindAllString(text, 5)
 	if job.showOutput {
 		outcome.output = text
 	}

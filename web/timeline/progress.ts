@@ -89,10 +89,12 @@ export function storyOfTerms(run: Run, all: RunEvent[]): Story {
     kind: "terms",
     title: named
       ? say(`No write succeeded between ${from} and ${until}.`, `从 ${from} 到 ${until} 没有任何写入成功。`)
-      : say(
-          `Nothing was committed between ${from} and ${until}.`,
-          `从 ${from} 到 ${until} 没有提交任何条目。`,
-        ),
+      : events.some(({ record }) => record.name === "propose")
+        ? say(
+            `Nothing was committed between ${from} and ${until}.`,
+            `从 ${from} 到 ${until} 没有提交任何条目。`,
+          )
+        : say(`The elections between ${from} and ${until}.`, `从 ${from} 到 ${until} 的选举。`),
     lead: [
       [say("The terms.", "任期："), summary],
       // A test without a named interval has waited for a commit only at its end.

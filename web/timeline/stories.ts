@@ -7,7 +7,7 @@ import { describe } from "../run/words";
 import { type Diagnosis, diagnose } from "./diagnosis";
 import type { ForeignTrace } from "./foreign";
 import type { Logs } from "./logs";
-import { COMMITS, type Mistake, findMistakes } from "./mistakes";
+import { type Mistake, TERMS, findMistakes } from "./mistakes";
 import { intervalIn, storyOfTerms } from "./progress";
 import { describeRepeatedFault, groupFaults } from "./repeated_faults";
 import type { Paragraph, Story } from "./story";
@@ -105,7 +105,7 @@ function foreignStories(run: Run, foreign: ForeignTrace, logs: Logs): Story[] {
   }
   const causes = stories.filter(({ isUnrelated }) => !isUnrelated);
   const hasStalled = !foreign.halt && meaningOf(run.violation).promise === PROGRESS;
-  if (hasStalled && !COMMITS.some((part) => foreign.unsure.has(part))) {
+  if (hasStalled && !TERMS.some((part) => foreign.unsure.has(part))) {
     causes.push(storyOfTerms(run, run.events));
   } else if (causes.length === 0) {
     const mistakes = [failedCheck(run.violation, run.events)];

@@ -199,6 +199,7 @@ func (rf *Raft) callWrongly(peer *labrpc.ClientEnd, args VoteArgs) {
 		peer.Call("Raft.RequestVote", &args, &struct{ Term string }{}) // at: wrong reply
 	case "exit":
 		log.Println("labgob error: lower-case field term")
+		log.Println("warning: term changed even though there were no failures")
 		log.Fatalf("gave up in term %d", args.Term) // at: exit
 	}
 }
