@@ -50,8 +50,14 @@ function createHeader(player: Player) {
     (count) => newRun(Number(count)),
     ...[3, 5, 7].map((count) => option(count, String(count))),
   );
+  const tour = html(
+    "button",
+    { class: "main", onclick: () => player.navigate({ story: BASICS[0]!.id }) },
+    say("Show me how Raft works", "带我看懂 Raft"),
+  );
   const element = header(
-    [html("a", { href: "#", "aria-current": "page" }, say("Playground", "演练场"))],
+    [html("a", { href: "#", "aria-current": "page" }, say("Raft playground", "Raft 演练场"))],
+    tour,
     story.label,
     whatIf.label,
     size.label,
@@ -67,6 +73,7 @@ function createHeader(player: Player) {
     // Sets the drop-down lists only after a change. Setting them in each frame would undo a choice in an open list.
     if (shown[0] !== player.session || shown[1] !== player.story) {
       shown = [player.session, player.story];
+      tour.hidden = player.story !== undefined;
       story.field.value = player.story?.id ?? "";
       whatIf.field.value = player.session.setup.plantedBug;
       size.field.value = String(player.session.setup.nodes);
@@ -108,6 +115,7 @@ function handleKeys(player: Player, time: TimeView) {
 }
 
 function start(core: Core) {
+  document.title = say("Raft playground of Quorate", "Quorate 的 Raft 演练场");
   setCode(core.code);
   const player = new Player(core, render);
   const top = createHeader(player);
