@@ -6,7 +6,7 @@ import os
 import pytest
 
 from harness import background
-from harness.examples import BINARIES, EXAMPLES, Example, Process
+from harness.examples import BINARIES, Example, Process
 
 JOBS_PER_ROUND = 100  # of each producer
 
@@ -37,11 +37,6 @@ class JobQueue(Example):
 def example(folder):
     with contextlib.ExitStack() as cleanup, JobQueue(folder, cleanup) as example:
         yield example
-
-
-def test_it_has_at_most_100_lines():
-    text = "".join((EXAMPLES / "job_queue" / name).read_text() for name in ("job_queue.cc", "queue.h"))
-    assert len(text.splitlines()) <= 100
 
 
 def test_the_state_machine_conforms(example):

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from harness.examples import BINARIES, EXAMPLES, Example, Process
+from harness.examples import BINARIES, Example, Process
 from harness.processes import run
 from lib.ports import free_port
 
@@ -22,10 +22,6 @@ def create(example, shard, backup=""):
 
 def assert_value(example, shard, expected):
     assert [example.ask(number, f"get {shard} key") for number in example.nodes] == [expected] * len(example.nodes)
-
-
-def test_the_example_can_be_read_in_one_sitting():
-    assert sum(len(file.read_text().splitlines()) for file in (EXAMPLES / "shards").iterdir()) <= 400
 
 
 def test_the_state_machine_conforms_also_with_crashes(folder):

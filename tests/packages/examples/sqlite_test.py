@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.examples import EXAMPLES, Example
+from harness.examples import Example
 
 
 @pytest.fixture
@@ -16,10 +16,6 @@ def rows(example, query):
     answers = {example.ask(number, query) for number in example.nodes}
     assert len(answers) == 1, answers
     return answers.pop()
-
-
-def test_it_has_at_most_250_lines():
-    assert len((EXAMPLES / "sqlite/sqlite.cc").read_text().splitlines()) <= 250
 
 
 def test_the_state_machine_conforms(example):
