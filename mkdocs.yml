@@ -38,6 +38,7 @@ nav:
       - contents.md
       - 中文简介: source/README.zh-CN.md
       - evidence.md
+      - night.md
       - Changes: source/CHANGELOG.md
   - Server:
       - Overview: server/README.md

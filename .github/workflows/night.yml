@@ -20,5 +20,5 @@ jobs:
           - -LE release -I 4,,4
     uses: ./.github/workflows/in-debian.yml
     with:
-      command: ./dev night ${{ matrix.steps }}
+      command: ./dev test -L night ${{ matrix.steps }}
       micromamba: true

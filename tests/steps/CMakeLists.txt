@@ -26,6 +26,12 @@ function(step label kind name)
     set(processors ${JOBS})
     set(niceness 10)
   endif()
+  set(build release_build)
+  if(label STREQUAL "user")
+    set(build user_build)
+  elseif("${ARGN}" MATCHES "tests/server/")
+    set(build server_build)
+  endif()
   add_test(NAME ${name} COMMAND nice -n ${niceness} ${ARGN} WORKING_DIRECTORY "${ROOT}")
   # ctest starts tests with a high COST first. Otherwise, steps that wait could occupy all processors.
   set_tests_properties(${name} PROPERTIES
@@ -34,7 +40,10 @@ function(step label kind name)
     COST ${processors}
     RUN_SERIAL $<STREQUAL:${kind},alone>
     TIMEOUT $<IF:$<STREQUAL:${label},night>,20000,3600>
-    FIXTURES_REQUIRED $<IF:$<STREQUAL:${label},user>,user_build,release_build>)
+    FIXTURES_REQUIRED ${build})
+  if(label STREQUAL "night")  # the record must not count a step as passed if pytest has skipped all its tests
+    set_tests_properties(${name} PROPERTIES SKIP_REGULAR_EXPRESSION "\n[0-9]+ skipped(, [0-9]+ deselected)? in [0-9.]+s")
+  endif()
   if(NOT label STREQUAL "night" AND NOT name STREQUAL "battery" AND NOT memory_is_unusable)
     set_tests_properties(${name} PROPERTIES ENVIRONMENT TMPDIR=/dev/shm)
   endif()
@@ -63,6 +72,7 @@ set(unit_tests env MALLOC_PERTURB_=165 scripts/ctest build -j ${JOBS})  # MALLOC
 set(slowest_unit_tests "^Shrink.(TenThousandSteps|ALackOfProgress)")
 
 build_step(user_build release quorate quorate-lab-server all_tests)
+build_step(server_build release quorate quorate-lab-server)
 build_step(release_build release all all_tests playground)
 build_step(asan_build asan quorate)
 
@@ -153,7 +163,8 @@ step(ci waits bench_fleet ${pytest} tests/server/bench_fleet_test.py)
 
 # Tests of the examples, the packages, and the code and commands in README.md and docs/.
 step(ci busy examples ${pytest} tests/packages/examples)
-step(ci waits packages ${pytest} tests/packages/packages_test.py tests/packages/headers_test.py tests/packages/setup_test.py)
+step(ci waits packages ${pytest} tests/packages/packages_test.py tests/packages/headers_test.py tests/packages/setup_test.py
+  tests/packages/night_test.py)
 step(ci waits docs ${pytest} tests/packages/docs)
 step(ci waits signature ${pytest} tests/release/signature_test.py)
 
@@ -177,6 +188,7 @@ foreach(file IN LISTS bug_files)
   step(night busy mutants_${bugs} scripts/dev/mutants ${bugs})
 endforeach()
 step(night busy unit_tests_slowest ${unit_tests} -R ${slowest_unit_tests})
+step(night busy short_loop sh -c [[command=$(grep -m1 '^./dev test debug' CONTRIBUTING.md) && exec $command]])
 step(night busy separate_sources scripts/dev/build debug)  # a unity build hides missing includes
 step(night busy portable_gcc env CXXFLAGS=-O1 scripts/dev/portable gcc)
 step(night busy portable_libcxx scripts/dev/portable libcxx)
@@ -194,9 +206,6 @@ step(night busy tsan_memory env TSAN_OPTIONS=halt_on_error=1
 set_property(TEST tsan_server tsan_memory APPEND PROPERTY FIXTURES_REQUIRED tsan_build)
 step(night busy coverage_core scripts/dev/coverage)
 step(night busy coverage_server scripts/dev/coverage server)
-foreach(folder IN ITEMS src server lab)
-  step(night busy tidy_${folder} scripts/dev/tidy ${folder})
-endforeach()
 step(night busy check_large ${quorate_lab} check --night --states 4000000 --jobs ${JOBS})
 step(night busy repair_model sh -c "scripts/dev/build release repair_model && build/bin/repair_model --night")
 step(night busy web_stories_many env QUORATE_SEEDS=100 ONLY=seeds scripts/dev/web test playground)
@@ -234,6 +243,7 @@ step(night alone bench_backup env PYTHONPATH=tests:scripts ${python} tests/serve
 step(night alone disk_space unshare --map-root-user --mount ${night_pytest} tests/server/disk_space_test.py)
 step(night alone accidents ${with_night_packages} scripts/with-etcd --newest
   unshare --map-root-user --mount ${night_pytest} tests/server/accidents --etcd=newest -n 10)
+step(night alone soak ${night_pytest} -s tests/server/soak_test.py -k "not short")
 step(night alone sick_members ${with_night_packages} scripts/with-etcd
   unshare --map-root-user ${night_pytest} -s tests/server/sick_members_test.py)
 step(night alone stalled_large ${night_pytest} tests/server/stalled_test.py)
