@@ -499,6 +499,8 @@ class Run {
       propose_last_write(write);
       world_.run_for(std::chrono::milliseconds{50});
     }
+    wait_for_backlog(world_, setup_.nodes, std::bind_front(&Run::status_of, this), write->done,
+                     bound);
     if (!write->done) {
       report_.note("no write succeeds within " + sim::to_text(bound) + " after " + event + ":" +
                    describe_nodes());

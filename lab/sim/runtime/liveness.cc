@@ -186,4 +186,22 @@ void LivenessCheck::check(const std::vector<Machine*>& machines) {
                ", although a majority is healthy: " + names);
 }
 
+void wait_for_backlog(World& world, std::size_t nodes,
+                      const std::function<std::optional<Status>(std::size_t)>& status_of,
+                      const bool& done, Duration period) {
+  for (Index applied; !done;) {
+    const Index before = applied;
+    for (std::size_t i = 0; i < nodes; ++i) {
+      const std::optional<Status> status = status_of(i);
+      if (status && status->at.role == Role::kLeader && status->at.applied < status->at.committed) {
+        applied = std::max(applied, status->at.applied);
+      }
+    }
+    if (applied == before) {
+      return;
+    }
+    world.run_until([&done] { return done; }, period);
+  }
+}
+
 }  // namespace quorate::simenv

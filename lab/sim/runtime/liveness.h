@@ -100,4 +100,10 @@ class LivenessCheck {
   std::map<std::pair<const Machine*, const Machine*>, Instant> disturbed_at_;
 };
 
+// Runs until `done`, as long as a leader applies some of its committed entries in each `period`. A
+// bound for an election does not cover the backlog of a slow state machine.
+void wait_for_backlog(World& world, std::size_t nodes,
+                      const std::function<std::optional<Status>(std::size_t)>& status_of,
+                      const bool& done, Duration period);
+
 }  // namespace quorate::simenv
