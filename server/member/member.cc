@@ -405,12 +405,12 @@ Result<void> Member::on_key_check_timeout() {
 
 Result<void> Member::begin_serving() {
   measure_resources();
+  QUORATE_RETURN_IF_ERROR(peer_urls_->begin(survey_.configuration()));
   enter(State::kPublishing);
   if (config_.root_password.empty()) {  // otherwise, clients must first need a login
     QUORATE_RETURN_IF_ERROR(open_port());
   }
   publish();
-  peer_urls_->begin(survey_.configuration());
   set_timer(check_timer_, kCheckInterval);
   return {};
 }

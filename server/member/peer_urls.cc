@@ -49,6 +49,16 @@ std::optional<std::string> PeerUrls::answer(const std::string& data) const {
   return data == kQuestion ? std::optional{process_id_} : std::nullopt;
 }
 
+Result<void> PeerUrls::begin(const Configuration& configuration) {
+  members_ = Members::of(configuration);
+  auto markers = read_markers(env_.files(), config_.node_directory);
+  QUORATE_RETURN_IF_ERROR(markers);
+  const std::map<std::string, std::string> pairs_of_lines =
+      absl::StrSplit((*markers)[marker::kAcceptedPeers], '\n', absl::SkipEmpty());
+  replaced_ = pairs_of_lines;
+  return {};
+}
+
 void PeerUrls::check(const Configuration& configuration, Runtime& runtime) {
   const Members before = std::exchange(members_, Members::of(configuration));
   const Location* const own = members_.find(config_.self);
@@ -60,7 +70,7 @@ void PeerUrls::check(const Configuration& configuration, Runtime& runtime) {
   }
   if (const auto updated = update_marker();
       !updated && !std::exchange(has_logged_marker_error_, true)) {
-    log_.warn("the state of --accept-peer-url cannot be read or saved; the member tries again",
+    log_.warn("the state of --accept-peer-url cannot be saved; the member tries again",
               {{"error", updated.error().message}});
   }
   for (const auto& [member, address] : config_.accepted_peers) {
@@ -86,13 +96,6 @@ void PeerUrls::check(const Configuration& configuration, Runtime& runtime) {
 // A flag counts only after it is in the marker. A start without the flag removes it from there. A
 // new member has no use for the flag, but may have inherited the settings of its predecessor.
 Result<void> PeerUrls::update_marker() {
-  if (!replaced_) {
-    auto markers = read_markers(env_.files(), config_.node_directory);
-    QUORATE_RETURN_IF_ERROR(markers);
-    const std::map<std::string, std::string> pairs_of_lines =
-        absl::StrSplit((*markers)[marker::kAcceptedPeers], '\n', absl::SkipEmpty());
-    replaced_ = pairs_of_lines;
-  }
   std::map<std::string, std::string> next;
   for (const auto& [member, address] : config_.accepted_peers) {
     const Location* const registered = members_.find(member);
@@ -100,7 +103,7 @@ Result<void> PeerUrls::update_marker() {
     const bool is_needed =
         registered != nullptr && !registered->is_at(address) && !config_.is_first_start;
     const std::string now = is_needed ? text_of_addresses(*registered) : kEnded;
-    next[flag] = replaced_->contains(flag) && replaced_->at(flag) != now ? kEnded : now;
+    next[flag] = replaced_.contains(flag) && replaced_.at(flag) != now ? kEnded : now;
     if (next[flag] == kEnded && is_accepted_.try_emplace(member).second) {
       log_.warn(
           "--accept-peer-url has no effect, because the member is unknown, or its peer URL has "
@@ -108,7 +111,7 @@ Result<void> PeerUrls::update_marker() {
           {{"member", member}});
     }
   }
-  if (next != *replaced_) {
+  if (next != replaced_) {
     QUORATE_RETURN_IF_ERROR(write_marker(env_.files(), config_.node_directory,
                                          marker::kAcceptedPeers,
                                          absl::StrJoin(next, "\n", absl::PairFormatter("\n"))));
@@ -120,11 +123,11 @@ Result<void> PeerUrls::update_marker() {
 // Returns whether the log still has the addresses that the flag for this member replaces.
 bool PeerUrls::is_valid(NodeId member) const {
   const Location* const registered = members_.find(member);
-  if (registered == nullptr || !replaced_) {
+  if (registered == nullptr) {
     return false;
   }
-  const auto found = replaced_->find(flag_of(member, config_.accepted_peers.at(member)));
-  return found != replaced_->end() && found->second == text_of_addresses(*registered);
+  const auto found = replaced_.find(flag_of(member, config_.accepted_peers.at(member)));
+  return found != replaced_.end() && found->second == text_of_addresses(*registered);
 }
 
 std::vector<env::Address> PeerUrls::addresses_to_ask() const {

@@ -31,8 +31,9 @@ class PeerUrls {
   PeerUrls(env::Env& env, env::Worker& actor, Logger& log, const ServerConfig& config,
            env::StreamLayer layer);
 
-  // Notes the configuration with which the member begins to serve.
-  void begin(const Configuration& configuration) { members_ = Members::of(configuration); }
+  // Notes the configuration with which the member begins to serve, and reads the marker, so that a
+  // hanging disk cannot block check() and thereby the member's health checks.
+  Result<void> begin(const Configuration& configuration);
   // Must be called about once a second. `runtime` must exist until `actor` has ended.
   void check(const Configuration& configuration, Runtime& runtime);
   // Returns the data for the report, if the data of a discovery request comes from this class.
@@ -54,7 +55,7 @@ class PeerUrls {
   Members members_;
   bool has_new_url_ = false;  // at which this member has not reached itself yet
   // The content of the marker: for each flag, the registered addresses that it replaces.
-  std::optional<std::map<std::string, std::string>> replaced_;
+  std::map<std::string, std::string> replaced_;
   std::map<NodeId, bool> is_accepted_;
   bool has_logged_marker_error_ = false;
   std::unique_ptr<Discovery> running_query_;

@@ -298,7 +298,7 @@ class StoreLease : public StoreMembers {
       send_put(i % 3, server::server_caller(), "v", std::make_shared<std::vector<rpc::Status>>());
       ASSERT_EQ(renew(i % 3), 2) << "renewal " << i;
     }
-    EXPECT_TRUE(member(leader)->backend().stats().log_delay() == server::LogDelay::kDisk);
+    EXPECT_EQ(member(leader)->backend().stats().log_delay(), server::LogDelay::kDisk);
     shared.stalled_store = nullptr;
     world.heal();
     world.run_for(std::chrono::seconds{1});
@@ -306,7 +306,7 @@ class StoreLease : public StoreMembers {
     EXPECT_TRUE(put(follower, 1).ok());
     world.run_for(std::chrono::seconds{4});
     EXPECT_EQ(renew(follower), 0) << "without renewals, the lease must end";
-    EXPECT_FALSE(member(leader)->backend().stats().log_delay() == server::LogDelay::kDisk);
+    EXPECT_EQ(member(leader)->backend().stats().log_delay(), server::LogDelay::kNone);
   }
 };
 
