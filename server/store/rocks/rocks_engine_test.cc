@@ -443,7 +443,7 @@ TEST_F(RocksFaults, AStopRequestEndsTheWaitForRoom) {
 
 // With RocksDB 7.8's own handling of errors, a flush after a failed compaction can hang forever.
 TEST_F(RocksFaults, ACompactionWaitsUntilItFitsAndWritesContinueAsLongAsTheyCan) {
-  disk->limit_tables(10'000);
+  disk->limit_tables(15'000);  // a flush writes at most two values, and a compaction at least four
   auto added = std::async(std::launch::async, [this] {
     int tables = 0;
     while (tables < 50 && add_table("r" + std::to_string(tables))) {
