@@ -46,17 +46,16 @@ using Counts = std::map<std::string, std::size_t>;
 template <class MakeSetup>
 Counts run_seeds(std::uint64_t last, const MakeSetup& make_setup) {
   Counts counts;
-  std::size_t begun = 0;
-  std::size_t done = 0;
   for (std::uint64_t seed = 1; seed <= last; ++seed) {
-    const RunReport report = run_cluster(make_setup(seed));
-    EXPECT_EQ(report.wrong, "") << "seed " << seed;
-    // A run with very slow links may accept too few requests for a rate. They count with the next.
-    begun += report.begun;
-    done += report.done;
-    if (begun >= 10 || seed == last) {
-      EXPECT_GE(std::exchange(done, 0) * 10, std::exchange(begun, 0) * 3) << "seed " << seed;
+    ClusterSetup setup = make_setup(seed);
+    RunReport report = run_cluster(setup);
+    if (report.wrong.empty() && report.begun < 10) {  // very slow links need more time for a rate
+      setup.length *= 4;
+      report = run_cluster(setup);
     }
+    EXPECT_EQ(report.wrong, "") << "seed " << seed;
+    EXPECT_GE(report.begun, 10U) << "seed " << seed;
+    EXPECT_GE(report.done * 10, report.begun * 3) << "seed " << seed;
     for (const auto& [name, count] : report.counts) {
       counts[name] += count;
     }
