@@ -494,16 +494,19 @@ class Run {
   void expect_write(const std::string& event) {
     const Duration bound = time_to_elect(setup_.core, setup_.delays);
     const auto write = std::make_shared<LastWrite>();
-    const Instant begun = world_.now();
-    while (!write->done && world_.now() < begun + bound && world_.violations().empty()) {
-      propose_last_write(write);
-      world_.run_for(std::chrono::milliseconds{50});
-    }
-    wait_for_backlog(world_, setup_.nodes, std::bind_front(&Run::status_of, this), write->done,
-                     bound);
-    if (!write->done) {
-      report_.note("no write succeeds within " + sim::to_text(bound) + " after " + event + ":" +
-                   describe_nodes());
+    const auto leader = [this]() -> std::optional<BasicStatus> {
+      for (std::size_t i = 0; i < setup_.nodes; ++i) {
+        if (const auto status = status_of(i); status && status->at.role == Role::kLeader) {
+          return status->at;
+        }
+      }
+      return std::nullopt;
+    };
+    if (!wait_for_write(world_, bound,
+                        {[&] { propose_last_write(write); }, [&] { return write->done; }, leader,
+                         [this] { return state_machines_.applied_batches(); }})) {
+      report_.note("no write succeeds within " + sim::to_text(bound) + " after " + event +
+                   ", or after the leader's last progress:" + describe_nodes());
     }
   }
 

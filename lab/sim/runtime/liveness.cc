@@ -186,21 +186,28 @@ void LivenessCheck::check(const std::vector<Machine*>& machines) {
                ", although a majority is healthy: " + names);
 }
 
-void wait_for_backlog(World& world, std::size_t nodes,
-                      const std::function<std::optional<Status>(std::size_t)>& status_of,
-                      const bool& done, Duration period) {
-  for (Index applied; !done;) {
-    const Index before = applied;
-    for (std::size_t i = 0; i < nodes; ++i) {
-      const std::optional<Status> status = status_of(i);
-      if (status && status->at.role == Role::kLeader && status->at.applied < status->at.committed) {
-        applied = std::max(applied, status->at.applied);
-      }
+bool wait_for_write(World& world, Duration bound, const AwaitedWrite& write) {
+  std::optional<Index> backlog_end;  // what was committed when the bound first passed
+  for (bool has_backlog = true;;) {
+    const std::vector<std::uint64_t> before = write.batches();
+    const Instant end = world.now() + bound;
+    while (!write.is_done() && world.now() < end && world.violations().empty()) {
+      write.propose();
+      world.run_for(kTick);
     }
-    if (applied == before) {
-      return;
+    if (write.is_done()) {
+      return true;
     }
-    world.run_until([&done] { return done; }, period);
+    const std::optional<BasicStatus> leader = write.leader();
+    if (!has_backlog || !leader || (!backlog_end && leader->applied >= leader->committed)) {
+      return false;
+    }
+    const std::size_t machine = leader->id.value() - 1;
+    if (write.batches()[machine] == before[machine]) {
+      return false;
+    }
+    backlog_end = backlog_end.value_or(leader->committed);
+    has_backlog = leader->applied < *backlog_end;
   }
 }
 

@@ -100,10 +100,18 @@ class LivenessCheck {
   std::map<std::pair<const Machine*, const Machine*>, Instant> disturbed_at_;
 };
 
-// Runs until `done`, as long as a leader applies some of its committed entries in each `period`. A
-// bound for an election does not cover the backlog of a slow state machine.
-void wait_for_backlog(World& world, std::size_t nodes,
-                      const std::function<std::optional<Status>(std::size_t)>& status_of,
-                      const bool& done, Duration period);
+// A write that a cluster must apply after its faults have ended.
+struct AwaitedWrite {
+  std::function<void()> propose;  // is called again and again
+  std::function<bool()> is_done;
+  // Returns the status of the leader, if there is one. Simulated time may pass meanwhile.
+  std::function<std::optional<BasicStatus>()> leader;
+  // Returns how many batches the state machine on each machine has applied.
+  std::function<std::vector<std::uint64_t>()> batches;
+};
+// Returns whether the write succeeds within `bound`. That is a bound for an election, which does
+// not cover the backlog of a slow state machine. So it begins again while the leader works that
+// off.
+bool wait_for_write(World& world, Duration bound, const AwaitedWrite& write);
 
 }  // namespace quorate::simenv

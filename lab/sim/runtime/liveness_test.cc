@@ -42,6 +42,41 @@ TEST(Liveness, AWitnessThatIsAheadCountsOnlyTogetherWithTheLeaderOfItsLastEntry)
   EXPECT_FALSE(reports_outage(Index{6}, NodeId{2}));
 }
 
+// Returns whether a write counts as in time, with a bound of a second. The leader has a backlog of
+// 50 entries, applies `applies` of them at ten a second, and the write succeeds at `done_at`.
+bool is_in_time(std::uint64_t applies, std::chrono::milliseconds done_at) {
+  World world{1};
+  const Instant begun = world.now();
+  const auto applied = [&] {
+    const auto steps = (world.now() - begun) / std::chrono::milliseconds{100};
+    return std::min(applies, static_cast<std::uint64_t>(steps));
+  };
+  const auto leader = [&] {
+    BasicStatus status;
+    status.id = NodeId{1};
+    status.applied = Index{applied()};
+    status.committed = Index{std::max<std::uint64_t>(50, applied() + 1)};
+    return std::optional{status};
+  };
+  return wait_for_write(world, std::chrono::seconds{1},
+                        {[] {}, [&] { return world.now() >= begun + done_at; }, leader,
+                         [&] { return std::vector{applied()}; }});
+}
+
+TEST(Liveness, AWriteMayWaitForTheBacklogOfASlowLeader) {
+  EXPECT_TRUE(is_in_time(50, std::chrono::milliseconds{5500}));
+}
+
+TEST(Liveness, ALeaderThatMakesNoProgressGetsNoMoreTime) {
+  EXPECT_TRUE(is_in_time(0, std::chrono::milliseconds{900}));
+  EXPECT_FALSE(is_in_time(0, std::chrono::milliseconds{1500}));
+  EXPECT_FALSE(is_in_time(15, std::chrono::milliseconds{3500}));
+}
+
+TEST(Liveness, EntriesAfterTheBacklogGiveNoMoreTime) {
+  EXPECT_FALSE(is_in_time(1000, std::chrono::milliseconds{6500}));
+}
+
 TEST(Liveness, OnlySlowLinksMakeAnElectionTimeoutTooShort) {
   const raft::Options options;
   EXPECT_TRUE(is_timeout_too_short(options, {.latency = options.election_timeout}));

@@ -13,6 +13,8 @@ namespace {
 constexpr Duration kPollInterval = std::chrono::milliseconds{10};
 // A refusal can take this long to reach its client.
 constexpr Duration kLongestAnswer = std::chrono::seconds{2};
+// After the end of a fault, its backlog can stall a replica for this long.
+constexpr Duration kLongestBacklog = std::chrono::seconds{5};
 constexpr Duration kRestartDelay = std::chrono::seconds{1};
 constexpr std::uint64_t kMaxImage = std::uint64_t{1} << 30U;
 
@@ -157,6 +159,19 @@ void end_process(simenv::World& world, simenv::Machine& machine, std::uint64_t l
   }
 }
 
+// Keeps Shared::fault_at up to date while the process with the number `life` runs.
+void follow_faults(simenv::World& world, const simenv::Machine& machine, std::uint64_t life,
+                   Shared& shared) {
+  if (machine.life() != life) {
+    return;
+  }
+  if (!machine.is_healthy() || shared.stalled_store == &machine) {
+    shared.fault_at[&machine] = world.now();
+  }
+  world.after(5 * kPollInterval,
+              [life, &world, &machine, &shared] { follow_faults(world, machine, life, shared); });
+}
+
 server::ServeOptions flags_of(const MemberSetup& setup) {
   server::ServeOptions flags;
   flags.name = setup.machine;
@@ -291,13 +306,16 @@ SimulatedServer::SimulatedServer(env::Env& env, simenv::World& world, MemberSetu
     : env_(env), world_(world), setup_(std::move(setup)), shared_(shared) {
   if (machine_.life() > 1) {
     trace_note("restarted");
+    shared_.fault_at[&machine_] = world_.now();
   }
+  follow_faults(world_, machine_, machine_.life(), shared_);
 }
 
 SimulatedServer::~SimulatedServer() {
   shared_.servers.erase(&machine_);
   member_.reset();
-  end_stall();
+  end_period(shared_.stalled_until);
+  end_period(shared_.led_until);
   trace_note("crashed");
 }
 
@@ -410,11 +428,14 @@ Result<std::unique_ptr<server::ClientPort>> SimulatedServer::open_port(
   // stalled replica refuses commands, and as a leader also those of the other members.
   const auto on_overload = [&shared = shared_, &world = world_,
                             name = setup_.machine](std::string_view path) {
+    const Instant sent = world.now() - kLongestAnswer;
     const auto explains_it = [&](const auto& each) {
-      const auto& [machine, stall] = each;
-      return (machine == name || stall.has_led) && stall.end > world.now() - kLongestAnswer;
+      const auto& [machine, stalled_until] = each;
+      const auto led = shared.led_until.find(machine);
+      return stalled_until > sent &&
+             (machine == name || (led != shared.led_until.end() && led->second > sent));
     };
-    if (!path.ends_with("/Usage") && std::ranges::none_of(shared.stalls, explains_it)) {
+    if (!path.ends_with("/Usage") && std::ranges::none_of(shared.stalled_until, explains_it)) {
       shared.note(name + " answers " + std::string{path} + " with `too many requests`");
     }
   };
@@ -490,23 +511,29 @@ void SimulatedServer::on_state_change(GroupId /*group*/, const BasicStatus& at, 
       shared_.note("two leaders in one term, one of them " + describe(at));
     }
   }
+  if (at.role == Role::kLeader) {
+    shared_.led_until[setup_.machine] = kNever;
+  } else {
+    end_period(shared_.led_until);
+  }
   shared_.snapshots_installed += what == StateChange::kSnapshotInstalled ? 1 : 0;
 }
 
 void SimulatedServer::on_runtime_event(const RuntimeEvent& event) {
-  if (event.kind == NodeEvent::Kind::kStalled) {
-    Shared::Stall& stall = shared_.stalls[setup_.machine];
-    const bool has_led = stall.end == kNever && stall.has_led;
-    stall = {kNever, has_led || backend().leader() == backend().self()};
+  const auto fault = shared_.fault_at.find(&machine_);
+  const bool has_cause =
+      fault != shared_.fault_at.end() && world_.now() < fault->second + kLongestBacklog;
+  if (event.kind == NodeEvent::Kind::kStalled && has_cause) {
+    shared_.stalled_until[setup_.machine] = kNever;
   } else if (event.kind == NodeEvent::Kind::kCaughtUp) {
-    end_stall();
+    end_period(shared_.stalled_until);
   }
   RuntimeObserver::on_runtime_event(event);
 }
 
-void SimulatedServer::end_stall() {
-  if (const auto stall = shared_.stalls.find(setup_.machine); stall != shared_.stalls.end()) {
-    stall->second.end = std::min(stall->second.end, world_.now());
+void SimulatedServer::end_period(std::map<std::string, Instant>& until) {
+  if (const auto found = until.find(setup_.machine); found != until.end()) {
+    found->second = std::min(found->second, world_.now());
   }
 }
 

@@ -44,12 +44,11 @@ struct Shared {
   const simenv::Machine* failing_store = nullptr;      // the machine whose next write finds damage
   std::set<std::string> may_reject_store;              // machines whose store may be faulty
   std::set<const simenv::Machine*> unreadable_stores;  // their disks fail reads of the store
-  // The last time at which each machine's replica was paused or stalled, according to its events.
-  struct Stall {
-    Instant end = kNever;
-    bool has_led = false;
-  };
-  std::map<std::string, Stall> stalls;
+  std::map<const simenv::Machine*, Instant> fault_at;  // when a fault has last affected a machine
+  // When a machine was last stalled because of such a fault, and when it last led. The time is
+  // kNever while this lasts.
+  std::map<std::string, Instant> stalled_until;
+  std::map<std::string, Instant> led_until;
   std::size_t stores_rejected = 0;
   bool has_differing_store = false;     // a store has applied a command outside of the log
   std::set<std::string> had_no_volume;  // machines that have started with an empty mount point
@@ -166,7 +165,8 @@ class SimulatedServer final : public simenv::Program,
  private:
   Result<void> start_member();
   void on_reused_id();
-  void end_stall();
+  // Ends this machine's time in one of the maps of Shared.
+  void end_period(std::map<std::string, Instant>& until);
   void trace_note(const char* what) const;
 
   // ---- MemberHost
