@@ -92,6 +92,7 @@ const SUSPECTED = {
   "heartbeat-waits-for-the-reply": [2, /sent no heartbeat while it waited for a reply/],
   "refused-vote-keeps-the-term": [2, /did not adopt the higher term of a RequestVote/],
   "snapshot-reply-ignored": [2, /sent the same snapshot again and again/],
+  "vote-kept-into-the-next-term": [2, /refused a vote that it should have granted.*Clear votedFor/],
   "equal-log-refused": [2, /refused a vote that it should have granted/],
   "end-of-the-snapshot-rejected": [2, /rejected entries that fit its log/],
   "heartbeats-without-entries": [4, /did not send the entries that a follower lacks/],

@@ -156,7 +156,9 @@ func (rf *Raft) observe(term int) {
 		if rf.role == Leader && !makes("no-timer-after-leading") {
 			rf.resetTimer()
 		}
-		rf.role, rf.currentTerm, rf.votedFor = Follower, term, -1
+		if rf.role, rf.currentTerm = Follower, term; !makes("vote-kept-into-the-next-term") {
+			rf.votedFor = -1
+		}
 	}
 }
 
