@@ -31,7 +31,7 @@ class Demo {
   }
 
   int play() {
-    fmt::print("Three Raft nodes, simulated in one process. `make counter` runs real ones.\n\n");
+    fmt::print("Three Raft nodes, simulated in one process. `make run` starts real ones.\n\n");
     const NodeId first = elect("Election");
     show_heartbeats(first);
     write(first, "x=1");
@@ -52,8 +52,8 @@ class Demo {
     const NodeId leader = wait_for_leader();
     tell(scene, "became candidate", "{} hears no leader, and asks for votes in term {}.",
          who("became candidate"), cluster_.at(leader).term.value());
-    tell("", "became leader", "With the vote of {}, {} becomes the leader.",
-         who("  vote-answer ->"), name_of(leader));
+    tell("", "became leader", "{} is elected by {}, and becomes the leader.", name_of(leader),
+         who("  vote-answer ->"));
     return leader;
   }
 
