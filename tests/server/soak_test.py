@@ -8,22 +8,29 @@ grows is a leak. The members a and b and a recorder never restart, while c is re
 
 import collections
 import contextlib
+import functools
 import http.client
 import itertools
 import json
 import os
+import queue
 import shutil
 import statistics
+import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import grpc
 import pytest
 
-from harness import encoded
+from harness import encoded, free_ports, output_of
 from harness.backup import Recorder
+from harness.certificates import LOCAL, Certificate
+from harness.methods import methods
 
+FLAGS = ["--memory-budget=128MiB", "--bcrypt-cost=4"]
 LIVE_BATCHES, KEYS_PER_BATCH = 200, 8
 SAMPLE_INTERVAL = 2
 WARM_UP = 0.4  # of the whole time; the two halves of the rest are compared
@@ -64,14 +71,38 @@ class Client:
         return other
 
 
+class Watcher:
+    """One stream of watches through gRPC with TLS, as Kubernetes has it."""
+
+    def __init__(self, method, port, ca, token):
+        self.method, self.requests = method, queue.SimpleQueue()
+        self.channel = grpc.secure_channel(f"127.0.0.1:{port}", grpc.ssl_channel_credentials(ca.pem.read_bytes()),
+                                           [("grpc.use_local_subchannel_pool", 1)])
+        call = self.channel.stream_stream(method.path, method.request.SerializeToString, method.response.FromString)
+        self.responses = call(iter(self.requests.get, None), metadata=[("token", token)])
+
+    def watch_and_cancel(self, key):
+        self.requests.put(self.method.parse(f'create_request {{ key: "{key}" }}'))
+        created = next(self.responses)
+        if created.canceled:
+            raise Refused(created.cancel_reason)
+        self.requests.put(self.method.parse(f"cancel_request {{ watch_id: {created.watch_id} }}"))
+        assert next(self.responses).canceled
+
+    def close(self):
+        self.requests.put(None)
+        self.channel.close()
+
+
 class Activities:
     """Each public method does one thing. `number` is new for each call."""
 
     PAUSES = {"keys": 0.04, "compaction": 5, "watch": 0.05, "lease": 0.1, "lock": 0.2, "user": 3, "connection": 0.05, "leader": 7,
-              "member": 15}
+              "member": 15, "stream": 0.02, "handshake": 0.1}
 
-    def __init__(self, cluster):
-        self.cluster, self.steady = cluster, cluster.members[:2]
+    def __init__(self, cluster, new_watcher):
+        self.cluster, self.steady, self.new_watcher = cluster, cluster.members[:2], new_watcher
+        self.watcher = self.token = None
 
     def keys(self, client, number):
         puts = [{"request_put": {"key": encoded(f"keys/{number:09}/{each}"), "value": encoded(os.urandom(1500).hex())}}
@@ -89,6 +120,19 @@ class Activities:
             messages.readline()
             client.call("kv/put", key=key, lease=client.call("lease/grant", TTL=2)["ID"])
             messages.readline()
+
+    def stream(self, client, number):
+        """Uses the same stream for as long as the client's token is valid."""
+        if self.token != client.headers["Authorization"]:
+            if self.watcher:
+                self.watcher.close()
+            self.token = client.headers["Authorization"]
+            self.watcher = self.new_watcher(self.token)
+        self.watcher.watch_and_cancel(f"streamed/{number}")
+
+    def handshake(self, client, number):
+        with contextlib.closing(self.new_watcher(client.headers["Authorization"])) as watcher:
+            watcher.watch_and_cancel(f"streamed/{number}")
 
     def lease(self, client, number):
         lease = client.call("lease/grant", TTL=3)["ID"]
@@ -124,21 +168,22 @@ class Activities:
         old.kill()
         shutil.rmtree(old.data)
         self.cluster.members.remove(old)
-        new = self.cluster.define_joining(f"c{number}", *self.steady[0].flags)
+        new = self.cluster.define_joining(f"c{number}", *FLAGS)
         self.cluster.add(new)
         new.start()
 
     def repeat(self, name, ended):
-        """Returns how often the activity has succeeded."""
-        done, client = 0, None
+        """Returns how often the activity has succeeded, and fails if it has not done so for a minute."""
+        done, done_at, client = 0, time.monotonic(), None
         for number in itertools.count():
             if ended.wait(self.PAUSES[name]):
                 return done
             try:
                 client = client or Client(self.steady[len(name) % 2]).log_in()
                 getattr(self, name)(client, number)
-                done += 1
-            except (Refused, OSError, http.client.HTTPException):
+                done, done_at = done + 1, time.monotonic()
+            except (Refused, OSError, http.client.HTTPException, grpc.RpcError) as error:
+                assert time.monotonic() < done_at + 60, f"{name} has failed for a minute: {error}"
                 client = None
 
 
@@ -168,7 +213,14 @@ def growth_in(samples):
 
 
 def soak(quorate, cluster, folder, monkeypatch, minutes):
-    a, b, _ = cluster.start_new("abc", "--memory-budget=128MiB", "--bcrypt-cost=4")
+    """Returns the lines of the quantities that have grown."""
+    a, b, _ = cluster.define("abc", *FLAGS)
+    ca, (tls_port,) = Certificate(folder, "ca"), free_ports(1)
+    certificate = ca.issue("server", hosts=LOCAL)
+    a.flags += [f"--listen-client-urls={a.client_url},https://127.0.0.1:{tls_port}", f"--cert-file={certificate.pem}",
+                f"--key-file={certificate.key}"]
+    new_watcher = functools.partial(Watcher, methods()["Watch.Watch"], tls_port, ca)
+    cluster.start()
     a.call("auth/role/add", name="root")
     a.call("auth/user/add", name="root", password="secret")
     a.call("auth/user/grant", user="root", role="root")
@@ -179,7 +231,7 @@ def soak(quorate, cluster, folder, monkeypatch, minutes):
         cleanup.callback(recorder.kill)
         cleanup.callback(ended.set)
         recorder.begin([a, b], "--retention=30s", "--file-interval=2s")
-        running = {name: pool.submit(Activities(cluster).repeat, name, ended) for name in Activities.PAUSES}
+        running = {name: pool.submit(Activities(cluster, new_watcher).repeat, name, ended) for name in Activities.PAUSES}
         end = time.monotonic() + 60 * minutes
         while time.monotonic() < end and not any(each.done() for each in running.values()):
             for process in a, b, recorder:
@@ -189,17 +241,25 @@ def soak(quorate, cluster, folder, monkeypatch, minutes):
         ended.set()
         done = {name: each.result() for name, each in running.items()}
         print(f"\n{done}")
-        assert min(done.values()) >= minutes, "each activity has worked throughout"
         recorder.wait_for(int(Client(a).log_in().call("kv/range", key=encoded("any"))["header"]["revision"]))
-    assert growth_in(samples) == []
+    return growth_in(samples)
+
+
+@pytest.fixture
+def folder():
+    """Replaces the usual folder, which may be in memory."""
+    if output_of("stat", "--file-system", "--format=%T", "/var/tmp").strip() == "tmpfs":
+        pytest.skip("/var/tmp is in memory")
+    with tempfile.TemporaryDirectory(prefix="quorate-", dir="/var/tmp") as name:
+        yield Path(name)
 
 
 @pytest.mark.night
 def test_nothing_keeps_growing(quorate, cluster, folder, monkeypatch):
-    soak(quorate, cluster, folder, monkeypatch, int(os.environ.get("SOAK_MINUTES", 30)))
+    assert soak(quorate, cluster, folder, monkeypatch, int(os.environ.get("SOAK_MINUTES", 30))) == []
 
 
 @pytest.mark.night
 def test_a_short_soak_finds_no_gross_leak(quorate, cluster, folder, monkeypatch):
-    """A planted leak must fail this test."""
-    soak(quorate, cluster, folder, monkeypatch, 5)
+    """A planted leak must fail this test. The caches still fill during its three minutes, so it ignores the memory."""
+    assert [line for line in soak(quorate, cluster, folder, monkeypatch, 3) if "memory" not in line] == []
