@@ -12,7 +12,7 @@ cmake_minimum_required(VERSION 3.25)
 project(steps LANGUAGES NONE)
 enable_testing()
 foreach(name IN ITEMS first second third)
-  add_test(NAME ${name} COMMAND sh -c "echo ${name} >> ../runs && test ! -e ../${name}.fails")
+  add_test(NAME ${name} COMMAND sh -c "echo ${name} >> ../runs && test ! -e ../${name}.fails && sh ../${name}.sh")
   set_tests_properties(${name} PROPERTIES LABELS night)
 endforeach()
 """
@@ -27,6 +27,8 @@ def night(folder):
     for name in "docs", "build", "tests/steps":
         (folder / name).mkdir(parents=True)
     (folder / "tests/steps/CMakeLists.txt").write_text(STEPS)
+    for name in "first", "second", "third":
+        (folder / f"build/{name}.sh").touch()
     (folder / ".gitignore").write_text("build\n")
     output_of("sh", "-ec", "git init -q; git add .; git -c user.name=a -c user.email=a@example.com commit -qm steps", cwd=folder)
 
@@ -59,3 +61,23 @@ def test_a_step_that_has_not_run_is_missing_and_a_changed_checkout_is_marked(nig
     assert code == 1 and rows[0][1].endswith("+`") and rows[1:] == [("not run", "")] * 2
     assert night("--continue")[:2] == (0, ["second", "third"])
     assert night("fourth")[0] == 2
+
+
+def test_skipped_tests_are_recorded_and_are_no_pass(night, folder):
+    (folder / "build/first.sh").write_text("echo 1 passed, 9 skipped in 0.1s")
+    (folder / "build/second.sh").write_text("echo 9 skipped, 1 warning in 0.1s")
+    (folder / "build/third.sh").write_text("echo 9 skipped in 0.1s; echo '1/3 Test #3: third ... Passed 0.1 sec'; false")
+    code, _, rows = night()
+    assert (code, [result for result, _ in rows]) == (1, ["passed (9 skipped)", "skipped", "FAILED"])
+    assert night("--continue")[1] == ["second", "third"]
+
+
+def test_a_commit_during_a_step_is_marked(night, folder):
+    (folder / "build/first.sh").write_text("git -c user.name=a -c user.email=a@example.com commit --allow-empty -qm later")
+    assert night("first")[2][0][1].endswith("+`")
+
+
+def test_a_second_night_in_the_same_checkout_is_refused(night, folder):
+    (folder / "build/first.sh").write_text("cd ../.. && scripts/dev/night second; test $? = 2")
+    _, ran, rows = night("first")
+    assert ran == ["first"] and rows[0][0] == "passed"
