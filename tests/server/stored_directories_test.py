@@ -18,7 +18,7 @@ def version(quorate):
 def test_the_folders_of_each_release_are_usable(quorate, etcd, version, kind, pytestconfig):
     newest = STORED / version / f"{kind}.tar.xz"
     if pytestconfig.option.record and not newest.exists():
-        newest.parent.mkdir(exist_ok=True)
+        newest.parent.mkdir(parents=True, exist_ok=True)
         save(quorate, kind, newest)
     assert newest.exists(), REMEDY
     for path in sorted(STORED.glob(f"*/{kind}.tar.xz")):
@@ -29,6 +29,7 @@ def test_the_library_has_a_directory_of_this_version(quorate, version, pytestcon
     """The unit test StoredFormats opens it."""
     newest = ROOT / "tests/formats" / version
     if pytestconfig.option.record and not newest.exists():
+        newest.parent.mkdir(exist_ok=True)
         output_of(quorate.parent / "bin/library_test", "--gtest_also_run_disabled_tests",
                   "--gtest_filter=StoredFormats.DISABLED_WriteTheCurrentFormat", cwd=ROOT)
     assert newest.exists(), REMEDY
