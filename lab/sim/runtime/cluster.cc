@@ -490,21 +490,33 @@ class Run {
             [this](Term term) { return observer_.leader_of(term); }};
   }
 
+  // Returns the status of the replica that has applied least, among those that meet the condition.
+  std::optional<BasicStatus> slowest(const std::function<bool(const BasicStatus&)>& condition) {
+    std::optional<BasicStatus> found;
+    for (std::size_t i = 0; i < setup_.nodes; ++i) {
+      const std::optional<Status> status = status_of(i);
+      if (status && condition(status->at) && (!found || status->at.applied < found->applied)) {
+        found = status->at;
+      }
+    }
+    return found;
+  }
+  std::function<std::vector<std::uint64_t>()> batches() {
+    return [this] { return state_machines_.applied_batches(); };
+  }
+
   // Checks that a majority elects a leader and applies a write in time.
   void expect_write(const std::string& event) {
     const Duration bound = time_to_elect(setup_.core, setup_.delays);
     const auto write = std::make_shared<LastWrite>();
-    const auto leader = [this]() -> std::optional<BasicStatus> {
-      for (std::size_t i = 0; i < setup_.nodes; ++i) {
-        if (const auto status = status_of(i); status && status->at.role == Role::kLeader) {
-          return status->at;
-        }
-      }
-      return std::nullopt;
+    const auto attempt = [&] {
+      propose_last_write(write);
+      world_.run_for(std::chrono::milliseconds{50});
     };
-    if (!wait_for_write(world_, bound,
-                        {[&] { propose_last_write(write); }, [&] { return write->done; }, leader,
-                         [this] { return state_machines_.applied_batches(); }})) {
+    const auto leader = [this] {
+      return slowest([](const BasicStatus& at) { return at.role == Role::kLeader; });
+    };
+    if (!reach(world_, bound, {attempt, [&] { return write->done; }, leader, batches()})) {
       report_.note("no write succeeds within " + sim::to_text(bound) + " after " + event +
                    ", or after the leader's last progress:" + describe_nodes());
     }
@@ -541,21 +553,23 @@ class Run {
     const auto write = std::make_shared<LastWrite>();
     const auto hashes = std::make_shared<std::vector<std::uint64_t>>(setup_.nodes);
     std::iota(hashes->begin(), hashes->end(), 1);  // they differ until the nodes have answered
+    const auto must_agree = [this](std::size_t i) {
+      return !may_stay_down(i) && !is_witness(i) && !membership_.is_retired(NodeId{i + 1});
+    };
     const auto agreed = [&] {
       std::set<std::uint64_t> different;
       for (std::size_t i = 0; i < setup_.nodes; ++i) {
-        if (!may_stay_down(i) && !is_witness(i) && !membership_.is_retired(NodeId{i + 1})) {
+        if (must_agree(i)) {
           different.insert((*hashes)[i]);
         }
       }
       return different.size() == 1;
     };
-    const Instant end = world_.now() + kConvergence + 10 * setup_.delays.round_trip();
-    while (!agreed() && world_.now() < end && world_.violations().empty()) {
+    const auto attempt = [&] {
       membership_.add_removed_nodes();
       // A new leader commits entries of earlier terms only together with one of its own. So this
-      // loop proposes until one write succeeds after each election. With continuous writes, slow
-      // nodes would always lag.
+      // function proposes until one write succeeds after each election. With continuous writes,
+      // slow nodes would always lag.
       write->done &= write->elections == report_.counts["election"];
       if (!write->done) {
         propose_last_write(write);
@@ -570,8 +584,12 @@ class Run {
         }
       }
       world_.run_for(std::chrono::milliseconds{200});
-    }
-    return agreed();
+    };
+    const auto last = [&] {
+      return slowest([&](const BasicStatus& at) { return must_agree(at.id.value() - 1); });
+    };
+    return reach(world_, kConvergence + 10 * setup_.delays.round_trip(),
+                 {attempt, agreed, last, batches()});
   }
 
   // Waits until the leader has finished the last membership change, and returns the leader's

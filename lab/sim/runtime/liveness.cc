@@ -186,28 +186,27 @@ void LivenessCheck::check(const std::vector<Machine*>& machines) {
                ", although a majority is healthy: " + names);
 }
 
-bool wait_for_write(World& world, Duration bound, const AwaitedWrite& write) {
+bool reach(World& world, Duration bound, const Goal& goal) {
   std::optional<Index> backlog_end;  // what was committed when the bound first passed
   for (bool has_backlog = true;;) {
-    const std::vector<std::uint64_t> before = write.batches();
+    const std::vector<std::uint64_t> before = goal.batches();
     const Instant end = world.now() + bound;
-    while (!write.is_done() && world.now() < end && world.violations().empty()) {
-      write.propose();
-      world.run_for(kTick);
+    while (!goal.is_reached() && world.now() < end && world.violations().empty()) {
+      goal.attempt();
     }
-    if (write.is_done()) {
+    if (goal.is_reached()) {
       return true;
     }
-    const std::optional<BasicStatus> leader = write.leader();
-    if (!has_backlog || !leader || (!backlog_end && leader->applied >= leader->committed)) {
+    const std::optional<BasicStatus> at = goal.awaited_replica();
+    if (!has_backlog || !at || (!backlog_end && at->applied >= at->committed)) {
       return false;
     }
-    const std::size_t machine = leader->id.value() - 1;
-    if (write.batches()[machine] == before[machine]) {
+    const std::size_t machine = at->id.value() - 1;
+    if (goal.batches()[machine] == before[machine]) {
       return false;
     }
-    backlog_end = backlog_end.value_or(leader->committed);
-    has_backlog = leader->applied < *backlog_end;
+    backlog_end = backlog_end.value_or(at->committed);
+    has_backlog = at->applied < *backlog_end;
   }
 }
 

@@ -100,18 +100,17 @@ class LivenessCheck {
   std::map<std::pair<const Machine*, const Machine*>, Instant> disturbed_at_;
 };
 
-// A write that a cluster must apply after its faults have ended.
-struct AwaitedWrite {
-  std::function<void()> propose;  // is called again and again
-  std::function<bool()> is_done;
-  // Returns the status of the leader, if there is one. Simulated time may pass meanwhile.
-  std::function<std::optional<BasicStatus>()> leader;
+// Something that a cluster must reach after its faults have ended, such as a write.
+struct Goal {
+  std::function<void()> attempt;  // is called again and again, and lets simulated time pass
+  std::function<bool()> is_reached;
+  // Returns the status of the replica for which the goal waits. Simulated time may pass meanwhile.
+  std::function<std::optional<BasicStatus>()> awaited_replica;
   // Returns how many batches the state machine on each machine has applied.
   std::function<std::vector<std::uint64_t>()> batches;
 };
-// Returns whether the write succeeds within `bound`. That is a bound for an election, which does
-// not cover the backlog of a slow state machine. So it begins again while the leader works that
-// off.
-bool wait_for_write(World& world, Duration bound, const AwaitedWrite& write);
+// Returns whether the goal is reached within `bound`. No fixed bound covers the backlog of a slow
+// state machine, so the bound begins again as long as the awaited replica works its backlog off.
+bool reach(World& world, Duration bound, const Goal& goal);
 
 }  // namespace quorate::simenv

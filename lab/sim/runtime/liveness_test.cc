@@ -58,9 +58,10 @@ bool is_in_time(std::uint64_t applies, std::chrono::milliseconds done_at) {
     status.committed = Index{std::max<std::uint64_t>(50, applied() + 1)};
     return std::optional{status};
   };
-  return wait_for_write(world, std::chrono::seconds{1},
-                        {[] {}, [&] { return world.now() >= begun + done_at; }, leader,
-                         [&] { return std::vector{applied()}; }});
+  return reach(world, std::chrono::seconds{1},
+               {[&] { world.run_for(std::chrono::milliseconds{50}); },
+                [&] { return world.now() >= begun + done_at; }, leader,
+                [&] { return std::vector{applied()}; }});
 }
 
 TEST(Liveness, AWriteMayWaitForTheBacklogOfASlowLeader) {
