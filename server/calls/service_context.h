@@ -62,7 +62,8 @@ std::shared_ptr<const ClientIdentity> identify(ServiceContext& context, rpc::Cal
 }
 
 // Calls `proceed` with the store if the client is an administrator, and otherwise answers with an
-// error. `proceed` runs on the applier, between two batches.
+// error. `proceed` runs on the applier, between two batches. A hanging store can delay that for
+// minutes, so `proceed` does not run if the client has given up meanwhile.
 template <class Response, class Go>
 void run_as_administrator(ServiceContext& context, rpc::Call& call,
                           const rpc::TypedReply<Response>& answer, Go proceed) {
@@ -72,8 +73,8 @@ void run_as_administrator(ServiceContext& context, rpc::Call& call,
   }
   context.backend.read_store(Freshness::kLocal, [identity, answer, proceed = std::move(proceed)](
                                                     const rpc::Status& status, kv::Store* store) {
-    if (!status.ok()) {
-      answer(status);
+    if (!status.ok() || answer.over()) {
+      answer(status.ok() ? status_of(fault::kTimedOut) : status);
       return;
     }
     const auto refusal = store->auth().check_administrator(identity->caller());

@@ -17,6 +17,7 @@
 #include "lab/sim/server/etcd_messages.h"
 #include "lab/sim/server/simulated_server.h"
 #include "server/lease/lessor.h"
+#include "server/proto/cluster.pb.h"
 
 namespace quorate::storesim {
 namespace {
@@ -259,6 +260,26 @@ TEST_F(StoreMembers, ALeaderWithAFullDiskRefusesItsOwnWritesButAcceptsForwardedO
   }
   EXPECT_EQ(put(leader, 1), server::status_of(server::fault::kDiskFull));
   EXPECT_TRUE(put(follower, 1).ok());
+}
+
+TEST_F(StoreMembers, AChangeOfMembersThatItsClientHasGivenUpDoesNotHappenMuchLater) {
+  ASSERT_TRUE(until([&] { return member(1) && member(2); }));
+  ASSERT_TRUE(put(follower, 1).ok());
+  shared.stalled_store = &machine(follower);
+  ASSERT_TRUE(put(leader, 1).ok());
+  world.run_for(std::chrono::seconds{1});
+  etcdserverpb::MemberAddRequest request;
+  request.add_peerurls("http://n4:7000");
+  request.set_islearner(true);
+  auto call = member(follower)->connection().call("/etcdserverpb.Cluster/MemberAdd", "",
+                                                  {[](auto) {}, [](auto) {}});
+  call->send_message(request);
+  call->half_close();
+  world.run_for(std::chrono::seconds{20});
+  call.reset();
+  shared.stalled_store = nullptr;
+  world.run_for(std::chrono::seconds{5});
+  EXPECT_EQ(member(leader)->backend().stats().member_count(), 3U);
 }
 
 // Members with a lease of two seconds.
