@@ -60,8 +60,9 @@ std::optional<std::vector<std::uint64_t>> all_or(const std::vector<std::uint64_t
   return numbers.empty() ? std::nullopt : std::optional{numbers};
 }
 
-void check_success_rate(simenv::RunReport& report) {
-  const bool is_attainable = report.without_majority * 10 <= report.simulated * 7;
+// `length` is the time in which the clients have sent requests.
+void check_success_rate(simenv::RunReport& report, Duration length) {
+  const bool is_attainable = report.without_majority * 10 <= length * 7;
   if (is_attainable && report.begun >= kEnoughRequests && report.done * 10 < report.begun * 3) {
     report.note("fewer than 30 % of the requests succeeded");
   }
@@ -87,7 +88,7 @@ simenv::RunReport run_nodes(const Arguments& arguments, std::uint64_t seed) {
   setup.trace_format = arguments.json ? TraceFormat::kJson : TraceFormat::kText;
   simenv::RunReport report = run_cluster(setup);
   if (!setup.faults || !simenv::is_timeout_too_short(setup.core, setup.delays)) {
-    check_success_rate(report);
+    check_success_rate(report, setup.length);
   }
   return report;
 }
@@ -122,7 +123,7 @@ simenv::RunReport run_server(const Arguments& arguments, std::uint64_t seed) {
   }
   simenv::RunReport report = run_store(setup);
   if (!setup.faults || !simenv::is_timeout_too_short({}, setup.delays)) {
-    check_success_rate(report);
+    check_success_rate(report, setup.length);
   }
   return report;
 }

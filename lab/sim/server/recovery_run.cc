@@ -7,6 +7,8 @@
 #include "lab/sim/server/etcd_messages.h"
 #include "lab/sim/server/store_faults.h"
 #include "server/api/client_errors.h"
+#include "server/cluster/member_id.h"
+#include "server/config/markers.h"
 #include "wal/segment_files.h"
 
 namespace quorate::storesim {
@@ -25,6 +27,8 @@ constexpr std::uint32_t kSegmentBytes = 16U << 10U;
 // The time in which the members must serve after their founding, and after the last fault.
 constexpr Duration kRecoveryTime = std::chrono::minutes{2};
 constexpr Duration kProbeInterval = std::chrono::milliseconds{500};
+// With the smallest budget for reads, a list of all keys has hundreds of steps on a slow disk.
+constexpr Duration kLongestList = std::chrono::seconds{5};
 
 std::string key_with_number(std::size_t number) {
   const std::string digits = std::to_string(number);
@@ -58,7 +62,9 @@ RecoveryRun::RecoveryRun(const StoreSetup& setup) : setup_(setup) {
   shared_.on_identity = [this](const std::string& name, NodeId id) {
     const Machine& machine = world_.machine(name);
     members_[machine.index()].id = id;
-    if (shared_faults_.lacks_volume(machine)) {
+    const NodeId founder = server::initial_member_id({peer_url(name, setup_.uses_tls)},
+                                                     server::ServeOptions{}.initial_cluster_token);
+    if (shared_faults_.lacks_volume(machine) && id != founder) {
       with_successor_.insert(&machine);
     }
   };
@@ -280,6 +286,8 @@ void RecoveryRun::check_service() {
       probe(*machine, answers.emplace_back(std::make_shared<Answers>()));
     }
     world_.run_for(kProbeInterval);
+    const auto still_reads = [](const auto& each) { return each->has_written && !each->has_read; };
+    world_.run_until([&] { return std::ranges::none_of(answers, still_reads); }, kLongestList);
     problem.clear();
     for (std::size_t i = 0; i < answers.size() && problem.empty(); ++i) {
       problem = problem_of(*machines_[i], *answers[i]);
@@ -310,10 +318,16 @@ void RecoveryRun::discard_replaced_member(Machine& machine) {
   }
 }
 
-// Acts as an operator if the member has stopped, so that no snapshot overwrites its store.
+// Acts as an operator if the member has stopped, so that nothing replaces its disputed store.
 void RecoveryRun::move_disputed_store(Machine& machine) {
   std::string& error = shared_.last_errors[machine.name()];
-  if (!shared_.has_differing_store || error.find("a disputed store") == std::string::npos) {
+  const auto is_marker = [](const std::string& path) {
+    return path.ends_with(server::marker::kStoreDisputed);
+  };
+  const bool is_also_damaged = error.find("all its files are kept") != std::string::npos &&
+                               std::ranges::any_of(machine.disk().paths(), is_marker);
+  if (!shared_.has_differing_store ||
+      (error.find("a disputed store") == std::string::npos && !is_also_damaged)) {
     return;
   }
   error.clear();
@@ -338,14 +352,16 @@ void RecoveryRun::probe(Machine& machine, const std::shared_ptr<Answers>& answer
   environment_.ask(member->connection(), "/etcdserverpb.KV/Put", put,
                    [answers](Fate fate, const rpc::Status& status, const std::string&) {
                      answers->has_written = fate == Fate::kDone;
+                     answers->refusal = status.ok() ? answers->refusal : status.message;
                      answers->is_corrupt = status == server::status_of(kv::StoreRefusal::kCorrupt);
                    });
   etcdserverpb::RangeRequest range;
   range.set_key(std::string{kKeyPrefix});
   range.set_range_end(std::string{kKeyPrefix} + "~");
   environment_.ask(member->connection(), "/etcdserverpb.KV/Range", range,
-                   [answers](Fate fate, const rpc::Status&, const std::string& answer) {
+                   [answers](Fate fate, const rpc::Status& status, const std::string& answer) {
                      answers->has_read = fate == Fate::kDone;
+                     answers->refusal = status.ok() ? answers->refusal : status.message;
                      if (answers->has_read) {
                        const auto response = parse_answer<etcdserverpb::RangeResponse>(answer);
                        for (const mvccpb::KeyValue& each : response.kvs()) {
@@ -366,7 +382,8 @@ std::string RecoveryRun::problem_of(const Machine& machine, const Answers& answe
   SimulatedServer* const member = SimulatedEnvironment::member(machine);
   if (member == nullptr || !answers.has_written || !answers.has_read) {
     const auto error = shared_.last_errors.find(name);
-    return name + " does not serve after the faults have passed" +
+    return name + " does not serve " + (answers.has_written ? "reads" : "writes") +
+           " after the faults have passed (" + answers.refusal + ")" +
            (error != shared_.last_errors.end() ? "; its last error was: " + error->second : "");
   }
   if (const server::StoreCondition store = member->backend().store_condition();

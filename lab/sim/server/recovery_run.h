@@ -54,6 +54,7 @@ class RecoveryRun {
     bool has_written = false;
     bool has_read = false;
     bool is_corrupt = false;
+    std::string refusal = "no answer";
     std::set<std::string> keys;
   };
 

@@ -13,7 +13,7 @@ namespace {
 constexpr Duration kPollInterval = std::chrono::milliseconds{10};
 // A refusal can take this long to reach its client.
 constexpr Duration kLongestAnswer = std::chrono::seconds{2};
-// After the end of a fault, its backlog can stall a replica for this long.
+// After the end of a fault, its backlog can stall any replica with a tiny budget for this long.
 constexpr Duration kLongestBacklog = std::chrono::seconds{5};
 constexpr Duration kRestartDelay = std::chrono::seconds{1};
 constexpr std::uint64_t kMaxImage = std::uint64_t{1} << 30U;
@@ -166,7 +166,7 @@ void follow_faults(simenv::World& world, const simenv::Machine& machine, std::ui
     return;
   }
   if (!machine.is_healthy() || shared.stalled_store == &machine) {
-    shared.fault_at[&machine] = world.now();
+    shared.fault_at = world.now();
   }
   world.after(5 * kPollInterval,
               [life, &world, &machine, &shared] { follow_faults(world, machine, life, shared); });
@@ -306,7 +306,7 @@ SimulatedServer::SimulatedServer(env::Env& env, simenv::World& world, MemberSetu
     : env_(env), world_(world), setup_(std::move(setup)), shared_(shared) {
   if (machine_.life() > 1) {
     trace_note("restarted");
-    shared_.fault_at[&machine_] = world_.now();
+    shared_.fault_at = world_.now();
   }
   follow_faults(world_, machine_, machine_.life(), shared_);
 }
@@ -520,9 +520,7 @@ void SimulatedServer::on_state_change(GroupId /*group*/, const BasicStatus& at, 
 }
 
 void SimulatedServer::on_runtime_event(const RuntimeEvent& event) {
-  const auto fault = shared_.fault_at.find(&machine_);
-  const bool has_cause =
-      fault != shared_.fault_at.end() && world_.now() < fault->second + kLongestBacklog;
+  const bool has_cause = shared_.fault_at > world_.now() - kLongestBacklog;
   if (event.kind == NodeEvent::Kind::kStalled && has_cause) {
     shared_.stalled_until[setup_.machine] = kNever;
   } else if (event.kind == NodeEvent::Kind::kCaughtUp) {

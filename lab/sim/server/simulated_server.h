@@ -44,7 +44,7 @@ struct Shared {
   const simenv::Machine* failing_store = nullptr;      // the machine whose next write finds damage
   std::set<std::string> may_reject_store;              // machines whose store may be faulty
   std::set<const simenv::Machine*> unreadable_stores;  // their disks fail reads of the store
-  std::map<const simenv::Machine*, Instant> fault_at;  // when a fault has last affected a machine
+  Instant fault_at = Instant::min();                   // when a fault has last affected a machine
   // When a machine was last stalled because of such a fault, and when it last led. The time is
   // kNever while this lasts.
   std::map<std::string, Instant> stalled_until;
