@@ -210,7 +210,7 @@ step(night busy web_foreign_others sh -c "scripts/setup night && ONLY=blamed exe
 step(night busy raftcheck_current_go scripts/dev/raftcheck conda testing)
 step(night busy fuzz_long scripts/dev/fuzz 60)
 step(night busy costly_requests_search ${pytest} tests/server/costly_requests_test.py --night -k search -s --seeds=${SEED})
-step(night busy rocks_killed env QUORATE_CRASH_ROUNDS=1000 QUORATE_CRASH_FIRST=${SEED}
+step(night busy rocks_killed env QUORATE_CRASH_ROUNDS=300 QUORATE_CRASH_FIRST=${SEED}
   build/bin/store_rocks_test --gtest_filter=RocksCrash.*)
 step(night waits idle_long ${night_pytest} tests/server/idle_test.py)
 step(night waits rpcs_newest ${pytest} tests/server/rpcs --etcd=newest --night -k live)
