@@ -78,7 +78,10 @@ class Run {
     }
     run_clients(setup_.length);
     heal();
-    if (!world_.run_until([this] { return are_all_answered(); }, std::chrono::minutes{1})) {
+    const auto answered = [this] { return are_all_answered(); };
+    const auto wait = [&] { world_.run_until(answered, std::chrono::seconds{1}); };
+    const auto last = [this] { return slowest([](const BasicStatus& at) { return !at.stopped; }); };
+    if (!reach(world_, std::chrono::minutes{1}, {wait, answered, last, batches()})) {
       report_.note("some requests are never answered" + describe_nodes());
     }
     check_violations();
