@@ -670,10 +670,19 @@ class Run {
       propose_to(setup_, *node(machine.index()), last_write(bytes), RequestRoute::kThroughLeader,
                  done);
     };
+    const auto has_only_copy = [this] {
+      const std::optional<Status> now = status_of(leader()->index());
+      const auto lacks_an_entry = [&](const PeerStatus& peer) {
+        return is_witness(peer.id.value() - 1) || peer.match < now->at.committed;
+      };
+      return now && now->at.role == Role::kLeader &&
+             std::ranges::all_of(now->peers, lacks_an_entry);
+    };
     if (status && status->configuration.voters.size() == setup_.nodes) {
       Machine* witness = setup_.witness ? &machine(damaged()) : nullptr;
-      SickMembers{world_, {machines_, witness, [this] { return leader(); }, write}, report_}.check(
-          *setup_.sick_phase);
+      SickMembers{
+          world_, {machines_, witness, [this] { return leader(); }, write, has_only_copy}, report_}
+          .check(*setup_.sick_phase);
       converge();
     }
   }

@@ -80,7 +80,9 @@ void SickMembers::check(const SickPhase& phase) {
     const Duration latency = measure_latency();
     // A witness replaces a voter only after half an election timeout (last_for() in raft/pacing.h).
     const Duration allowed = cluster_.witness != nullptr ? kMeasurement : kAllowedSlowdown;
-    if (latency - allowed > usual) {
+    if (latency == Duration::max() && cluster_.has_only_copy()) {
+      elections_at_cure_ = report_.counts["election"];  // no cure is possible
+    } else if (latency - allowed > usual) {
       report_.note(std::string{"one member ("} + describe(phase.sickness) +
                    ") still sets the pace after " + sim::to_text(phase.length) + ": writes " +
                    (latency == Duration::max() ? "fail" : "take " + sim::to_text(latency)));

@@ -39,6 +39,9 @@ class SickMembers {
     std::function<Machine*()> leader;
     // Sends a write of this size to the node on the machine, which forwards it.
     std::function<void(Machine&, std::size_t, const Done&)> write;
+    // Returns whether the leader has committed an entry with the witness alone. No other member can
+    // then lead, until the leader has delivered that entry.
+    std::function<bool()> has_only_copy;
   };
 
   // Reads the counts `election` and `sick leader` in `report`, and records violations there.
