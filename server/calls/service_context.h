@@ -73,8 +73,11 @@ void run_as_administrator(ServiceContext& context, rpc::Call& call,
   }
   context.backend.read_store(Freshness::kLocal, [identity, answer, proceed = std::move(proceed)](
                                                     const rpc::Status& status, kv::Store* store) {
-    if (!status.ok() || answer.over()) {
-      answer(status.ok() ? status_of(fault::kTimedOut) : status);
+    if (!status.ok()) {
+      answer(status);
+      return;
+    }
+    if (answer.over()) {
       return;
     }
     const auto refusal = store->auth().check_administrator(identity->caller());
