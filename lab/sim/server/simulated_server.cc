@@ -159,7 +159,7 @@ void end_process(simenv::World& world, simenv::Machine& machine, std::uint64_t l
   }
 }
 
-// Keeps Shared::fault_at up to date while the process with the number `life` runs.
+// Notes the machine's faults in `shared` while the process with the number `life` runs.
 void follow_faults(simenv::World& world, const simenv::Machine& machine, std::uint64_t life,
                    Shared& shared) {
   if (machine.life() != life) {
@@ -167,6 +167,10 @@ void follow_faults(simenv::World& world, const simenv::Machine& machine, std::ui
   }
   if (!machine.is_healthy() || shared.stalled_store == &machine) {
     shared.fault_at = world.now();
+  }
+  if (shared.stalled_store == &machine) {  // a member that is about to stop may not report this
+    Instant& until = shared.stalled_until[machine.name()];
+    until = std::max(until, world.now());
   }
   world.after(5 * kPollInterval,
               [life, &world, &machine, &shared] { follow_faults(world, machine, life, shared); });
