@@ -21,6 +21,7 @@
 #include "lab/sim/runtime/pipelining_clients.h"
 #include "lab/sim/runtime/propose.h"
 #include "lab/sim/runtime/registers.h"
+#include "lab/sim/runtime/replica_statuses.h"
 #include "lab/sim/runtime/session_client.h"
 #include "lab/sim/runtime/side_groups.h"
 
@@ -80,7 +81,9 @@ class Run {
     heal();
     const auto answered = [this] { return are_all_answered(); };
     const auto wait = [&] { world_.run_until(answered, std::chrono::seconds{1}); };
-    const auto last = [this] { return slowest([](const BasicStatus& at) { return !at.stopped; }); };
+    const auto last = [this] {
+      return statuses_.slowest([](const BasicStatus& at) { return !at.stopped; });
+    };
     if (!reach(world_, std::chrono::minutes{1}, {wait, answered, last, batches()})) {
       report_.note("some requests are never answered" + describe_nodes());
     }
@@ -425,7 +428,7 @@ class Run {
     run_clients(std::chrono::seconds{5});
     world_.run_for(2 * timeout_);
     for (std::size_t i = 0; i < setup_.nodes; ++i) {
-      count("halted node", status_of(i) || membership_.is_retired(NodeId{i + 1}) ? 0 : 1);
+      count("halted node", statuses_.of(i) || membership_.is_retired(NodeId{i + 1}) ? 0 : 1);
     }
   }
 
@@ -493,17 +496,6 @@ class Run {
             [this](Term term) { return observer_.leader_of(term); }};
   }
 
-  // Returns the status of the replica that has applied least, among those that meet the condition.
-  std::optional<BasicStatus> slowest(const std::function<bool(const BasicStatus&)>& condition) {
-    std::optional<BasicStatus> found;
-    for (std::size_t i = 0; i < setup_.nodes; ++i) {
-      const std::optional<Status> status = status_of(i);
-      if (status && condition(status->at) && (!found || status->at.applied < found->applied)) {
-        found = status->at;
-      }
-    }
-    return found;
-  }
   std::function<std::vector<std::uint64_t>()> batches() {
     return [this] { return state_machines_.applied_batches(); };
   }
@@ -517,7 +509,7 @@ class Run {
       world_.run_for(std::chrono::milliseconds{50});
     };
     const auto leader = [this] {
-      return slowest([](const BasicStatus& at) { return at.role == Role::kLeader; });
+      return statuses_.slowest([](const BasicStatus& at) { return at.role == Role::kLeader; });
     };
     if (!reach(world_, bound, {attempt, [&] { return write->done; }, leader, batches()})) {
       report_.note("no write succeeds within " + sim::to_text(bound) + " after " + event +
@@ -540,7 +532,7 @@ class Run {
     world_.run_for(std::chrono::seconds{15});  // a replica retries a failed read for this long
     bool restarted = false;
     for (std::size_t i = 0; i < setup_.nodes; ++i) {
-      const std::optional<Status> status = status_of(i);
+      const std::optional<Status> status = statuses_.of(i);
       const bool lost_entries = i == damaged() && damages_data();
       if (status && status->at.stopped &&
           (lost_entries || (setup_.disk_faults && status->at.restoring))) {
@@ -589,7 +581,8 @@ class Run {
       world_.run_for(std::chrono::milliseconds{200});
     };
     const auto last = [&] {
-      return slowest([&](const BasicStatus& at) { return must_agree(at.id.value() - 1); });
+      return statuses_.slowest(
+          [&](const BasicStatus& at) { return must_agree(at.id.value() - 1); });
     };
     return reach(world_, kConvergence + 10 * setup_.delays.round_trip(),
                  {attempt, agreed, last, batches()});
@@ -671,7 +664,7 @@ class Run {
                  done);
     };
     const auto has_only_copy = [this] {
-      const std::optional<Status> now = status_of(leader()->index());
+      const std::optional<Status> now = statuses_.of(leader()->index());
       const auto lacks_an_entry = [&](const PeerStatus& peer) {
         return is_witness(peer.id.value() - 1) || peer.match < now->at.committed;
       };
@@ -699,9 +692,9 @@ class Run {
     const NodeId leader = status->at.id;
     const std::vector<NodeId>& voters = status->configuration.voters;
     const auto others = std::ranges::count_if(
-        voters, [&](NodeId id) { return id != leader && status_of(id.value() - 1); });
+        voters, [&](NodeId id) { return id != leader && statuses_.of(id.value() - 1); });
     if (2 * static_cast<std::size_t>(others) <= voters.size() ||
-        (setup_.witness && voter_may_lag(leader))) {
+        (setup_.witness && statuses_.voter_may_lag(leader, NodeId{damaged() + 1}))) {
       return;
     }
     faults_.take_out(machine(leader.value() - 1), random_.below(4));
@@ -717,20 +710,6 @@ class Run {
     }
   }
 
-  // Returns whether a voter lags, or the leader does not report its status. Only the leader and the
-  // witness may then have the newest entries, so that no other node can win an election. Returns
-  // immediately after the leader's answer, because a voter can begin to lag at any time.
-  bool voter_may_lag(NodeId leader) {
-    const auto lags = std::make_shared<std::optional<bool>>();
-    if (Runtime* leads = node(leader.value() - 1)) {
-      leads->status(kGroup, [this, lags](const Result<Status>& status) {
-        *lags = !status || has_lagging_peer(status.value(), NodeId{damaged() + 1});
-      });
-    }
-    world_.run_until([&] { return lags->has_value(); }, std::chrono::milliseconds{10});
-    return lags->value_or(true);
-  }
-
   // Returns whether the node may stay down. This is permitted only for the node with the damaged
   // disk. It refuses to start if it has lost entries that no other node can identify. In runs that
   // only flip bits, it may stay down only if both copies of its hard state are corrupt.
@@ -739,18 +718,6 @@ class Run {
         setup_.corrupt_one_log && refusals_[i].find("both copies") != std::string::npos;
     return (setup_.disk_faults || lost_both_copies) && i == damaged() && machine(i).down() &&
            !refusals_[i].empty();
-  }
-
-  // Returns nullopt if the node is down, or has no replica of the group.
-  std::optional<Status> status_of(std::size_t i) {
-    std::optional<Status> found;
-    if (Runtime* one = node(i)) {
-      one->status(kGroup, [&found](const Result<Status>& status) {
-        found = status ? std::optional{status.value()} : std::nullopt;
-      });
-      world_.run_for(std::chrono::milliseconds{10});
-    }
-    return found;
   }
 
   std::string describe_nodes() {
@@ -812,6 +779,7 @@ class Run {
   PipeliningClients pipelining_{&world_, setup_.seed * 3 + 1,
                                 std::bind_front(&Run::propose_pipelined, this), report_};
   World world_;
+  ReplicaStatuses statuses_{world_, setup_.nodes, [this](std::size_t i) { return node(i); }};
   DiskFaults disks_;
   GroupFaults groups_{world_, members_, state_machines_, report_,
                       [this](std::size_t i) { return node(i); }};
