@@ -496,6 +496,7 @@ class Run {
             [this](Term term) { return observer_.leader_of(term); }};
   }
 
+  // Returns the function for Goal::batches.
   std::function<std::vector<std::uint64_t>()> batches() {
     return [this] { return state_machines_.applied_batches(); };
   }
@@ -668,7 +669,7 @@ class Run {
       const auto lacks_an_entry = [&](const PeerStatus& peer) {
         return is_witness(peer.id.value() - 1) || peer.match < now->at.committed;
       };
-      return now && now->at.role == Role::kLeader &&
+      return setup_.witness && now && now->at.role == Role::kLeader &&
              std::ranges::all_of(now->peers, lacks_an_entry);
     };
     if (status && status->configuration.voters.size() == setup_.nodes) {
