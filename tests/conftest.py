@@ -103,6 +103,16 @@ def folder():
 
 
 @pytest.fixture
+def on_disk(monkeypatch):
+    """An empty folder that is not in memory. It also becomes the place of the temporary files of started programs."""
+    if output_of("stat", "--file-system", "--format=%T", "/var/tmp").strip() == "tmpfs":
+        pytest.skip("/var/tmp is in memory")
+    with tempfile.TemporaryDirectory(prefix="quorate-", dir="/var/tmp") as name:
+        monkeypatch.setenv("TMPDIR", name)
+        yield Path(name)
+
+
+@pytest.fixture
 def cluster(request, folder):
     """A Cluster in `folder`, without members yet. It runs Quorate, unless the test names the servers:
 

@@ -62,16 +62,6 @@ def test_both_servers_lose_nothing_when_their_leader_is_killed(quorate_lab, etcd
         assert float(bar.removesuffix(" ms")) == pytest.approx(step["read_p50_ms"], abs=0.01 * (1 + step["read_p50_ms"]))
 
 
-@pytest.fixture
-def on_disk(monkeypatch):
-    """A folder whose files can leave the page cache. It also becomes the place of the benchmark's data."""
-    if output_of("stat", "--file-system", "--format=%T", "/var/tmp").strip() == "tmpfs":
-        pytest.skip("/var/tmp is in memory")
-    with tempfile.TemporaryDirectory(dir="/var/tmp") as folder:
-        monkeypatch.setenv("TMPDIR", folder)
-        yield Path(folder)
-
-
 def test_large_values_and_delayed_syncs_reach_both_servers(quorate_lab, etcd):
     results = measure(quorate_lab, f"{TINY} --members 1 --large-mib 2 --sync-delay-us 1000 --steps rate=0,seconds=1,"
                                    "64kb=100,saturate=2,64kb=0,1mb=100,saturate=2,reads=1")

@@ -16,7 +16,6 @@ import os
 import queue
 import shutil
 import statistics
-import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -25,7 +24,7 @@ from pathlib import Path
 import grpc
 import pytest
 
-from harness import encoded, free_ports, output_of
+from harness import encoded, free_ports
 from harness.backup import Recorder
 from harness.certificates import LOCAL, Certificate
 from harness.methods import methods
@@ -83,11 +82,19 @@ class Watcher:
 
     def watch_and_cancel(self, key):
         self.requests.put(self.method.parse(f'create_request {{ key: "{key}" }}'))
-        created = next(self.responses)
+        created = self.receive()
         if created.canceled:
             raise Refused(created.cancel_reason)
         self.requests.put(self.method.parse(f"cancel_request {{ watch_id: {created.watch_id} }}"))
-        assert next(self.responses).canceled
+        assert self.receive().canceled
+
+    def receive(self):
+        timeout = threading.Timer(10, self.responses.cancel)
+        timeout.start()
+        try:
+            return next(self.responses)
+        finally:
+            timeout.cancel()
 
     def close(self):
         self.requests.put(None)
@@ -246,12 +253,9 @@ def soak(quorate, cluster, folder, monkeypatch, minutes):
 
 
 @pytest.fixture
-def folder():
+def folder(on_disk):
     """Replaces the usual folder, which may be in memory."""
-    if output_of("stat", "--file-system", "--format=%T", "/var/tmp").strip() == "tmpfs":
-        pytest.skip("/var/tmp is in memory")
-    with tempfile.TemporaryDirectory(prefix="quorate-", dir="/var/tmp") as name:
-        yield Path(name)
+    return on_disk
 
 
 @pytest.mark.night
