@@ -159,21 +159,16 @@ void end_process(simenv::World& world, simenv::Machine& machine, std::uint64_t l
   }
 }
 
-// Notes the machine's faults in `shared` while the process with the number `life` runs.
-void follow_faults(simenv::World& world, const simenv::Machine& machine, std::uint64_t life,
-                   Shared& shared) {
-  if (machine.life() != life) {
-    return;
-  }
-  if (!machine.is_healthy() || shared.stalled_store == &machine) {
-    shared.fault_at = world.now();
-  }
-  if (shared.stalled_store == &machine) {  // a member that is about to stop may not report this
-    Instant& until = shared.stalled_until[machine.name()];
-    until = std::max(until, world.now());
-  }
-  world.after(5 * kPollInterval,
-              [life, &world, &machine, &shared] { follow_faults(world, machine, life, shared); });
+// Returns whether a member may answer with `too many requests`. The simulated clients are too few
+// to overload a member, except for its queue of scans. But a fault can stall a replica. It then
+// refuses commands, and as a leader also those of the other members.
+bool may_refuse(const Shared& shared, const std::string& machine, std::string_view path,
+                Instant now) {
+  const Instant sent = now - kLongestAnswer;
+  const auto own = shared.stalled_at.find(machine);
+  const bool is_stalled =
+      shared.leader_stalled_at > sent || (own != shared.stalled_at.end() && own->second > sent);
+  return path.ends_with("/Usage") || (is_stalled && shared.fault_at > sent - kLongestBacklog);
 }
 
 server::ServeOptions flags_of(const MemberSetup& setup) {
@@ -312,14 +307,12 @@ SimulatedServer::SimulatedServer(env::Env& env, simenv::World& world, MemberSetu
     trace_note("restarted");
     shared_.fault_at = world_.now();
   }
-  follow_faults(world_, machine_, machine_.life(), shared_);
+  poll_condition();
 }
 
 SimulatedServer::~SimulatedServer() {
   shared_.servers.erase(&machine_);
   member_.reset();
-  end_period(shared_.stalled_until);
-  end_period(shared_.led_until);
   trace_note("crashed");
 }
 
@@ -428,18 +421,9 @@ std::unique_ptr<kv::Store> SimulatedServer::make_store(const StoreSettings& sett
 
 Result<std::unique_ptr<server::ClientPort>> SimulatedServer::open_port(
     const server::ServerConfig& /*config*/, const rpc::Router& router, tls::TlsPort* /*tls*/) {
-  // The simulated clients are too few to overload a member, except for its queue of scans. But a
-  // stalled replica refuses commands, and as a leader also those of the other members.
   const auto on_overload = [&shared = shared_, &world = world_,
                             name = setup_.machine](std::string_view path) {
-    const Instant sent = world.now() - kLongestAnswer;
-    const auto explains_it = [&](const auto& each) {
-      const auto& [machine, stalled_until] = each;
-      const auto led = shared.led_until.find(machine);
-      return stalled_until > sent &&
-             (machine == name || (led != shared.led_until.end() && led->second > sent));
-    };
-    if (!path.ends_with("/Usage") && std::ranges::none_of(shared.stalled_until, explains_it)) {
+    if (!may_refuse(shared, name, path, world.now())) {
       shared.note(name + " answers " + std::string{path} + " with `too many requests`");
     }
   };
@@ -515,28 +499,41 @@ void SimulatedServer::on_state_change(GroupId /*group*/, const BasicStatus& at, 
       shared_.note("two leaders in one term, one of them " + describe(at));
     }
   }
-  if (at.role == Role::kLeader) {
-    shared_.led_until[setup_.machine] = kNever;
-  } else {
-    end_period(shared_.led_until);
-  }
+  leads_ = at.role == Role::kLeader;
+  note_condition();
   shared_.snapshots_installed += what == StateChange::kSnapshotInstalled ? 1 : 0;
 }
 
 void SimulatedServer::on_runtime_event(const RuntimeEvent& event) {
-  const bool has_cause = shared_.fault_at > world_.now() - kLongestBacklog;
-  if (event.kind == NodeEvent::Kind::kStalled && has_cause) {
-    shared_.stalled_until[setup_.machine] = kNever;
+  // A member with a full disk reports only this cause, and not the stall.
+  if (event.kind == NodeEvent::Kind::kStalled || event.kind == NodeEvent::Kind::kDiskFull) {
+    is_stalled_ = true;
   } else if (event.kind == NodeEvent::Kind::kCaughtUp) {
-    end_period(shared_.stalled_until);
+    is_stalled_ = false;
   }
+  note_condition();
   RuntimeObserver::on_runtime_event(event);
 }
 
-void SimulatedServer::end_period(std::map<std::string, Instant>& until) {
-  if (const auto found = until.find(setup_.machine); found != until.end()) {
-    found->second = std::min(found->second, world_.now());
+void SimulatedServer::note_condition() {
+  if (!machine_.is_healthy() || shared_.stalled_store == &machine_) {
+    shared_.fault_at = world_.now();
   }
+  if (is_stalled_) {
+    shared_.stalled_at[setup_.machine] = world_.now();
+  }
+  if (is_stalled_ && leads_) {
+    shared_.leader_stalled_at = world_.now();
+  }
+}
+
+void SimulatedServer::poll_condition() {
+  note_condition();
+  world_.after(5 * kPollInterval, [this, &machine = machine_, life = machine_.life()] {
+    if (machine.life() == life) {
+      poll_condition();
+    }
+  });
 }
 
 void SimulatedServer::note(const std::string& text) {

@@ -45,10 +45,8 @@ struct Shared {
   std::set<std::string> may_reject_store;              // machines whose store may be faulty
   std::set<const simenv::Machine*> unreadable_stores;  // their disks fail reads of the store
   Instant fault_at = Instant::min();                   // when a fault has last affected a machine
-  // When a machine was last stalled because of such a fault, and when it last led. The time is
-  // kNever while this lasts.
-  std::map<std::string, Instant> stalled_until;
-  std::map<std::string, Instant> led_until;
+  std::map<std::string, Instant> stalled_at;   // when the member on a machine was last stalled
+  Instant leader_stalled_at = Instant::min();  // when a leader was last stalled
   std::size_t stores_rejected = 0;
   bool has_differing_store = false;     // a store has applied a command outside of the log
   std::set<std::string> had_no_volume;  // machines that have started with an empty mount point
@@ -165,8 +163,10 @@ class SimulatedServer final : public simenv::Program,
  private:
   Result<void> start_member();
   void on_reused_id();
-  // Ends this machine's time in one of the maps of Shared.
-  void end_period(std::map<std::string, Instant>& until);
+  // Tells Shared whether this machine has a fault, and whether this member is stalled.
+  void note_condition();
+  // Repeats note_condition() until this process ends.
+  void poll_condition();
   void trace_note(const char* what) const;
 
   // ---- MemberHost
@@ -204,6 +204,8 @@ class SimulatedServer final : public simenv::Program,
   const std::shared_ptr<env::Notification> started_ = env_.make_notification();
   bool needs_identity_ = false;  // the member joins, and no other member has reported its id yet
   bool is_stopping_ = false;
+  bool is_stalled_ = false;
+  bool leads_ = false;
   std::optional<Duration> downtime_;           // set by restart()
   SimulatedConnection* connection_ = nullptr;  // the member owns it
   std::function<void(const Error&)> on_store_fault_;
