@@ -86,7 +86,8 @@ class Observer:
         self.data[f"data/{name}"] = value
 
     def start(self):
-        self._lease = self.members[0].call("lease/grant", TTL=TTL)["ID"]
+        """Waits for a leader, because the story may just have removed one, and then begins the requests."""
+        self._lease = until(lambda: ask(self.members[0], "lease/grant", TTL=TTL), "a lease is granted")["ID"]
         self.members[0].put("lease/holder", "", lease=self._lease)
         self._begin = time.monotonic()
         for period, action in (0.3, self._write), (0.5, self._read), (2, self._renew), (1, self._check_health):
