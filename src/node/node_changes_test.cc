@@ -221,6 +221,8 @@ TEST_F(ApiTest, ARemovedNodeRefusesRequestsWithoutWaitingForALeader) {
     std::this_thread::yield();
   }
   EXPECT_THAT(node(3).group().propose("1").get().detail, HasSubstr("this node was removed"));
+  const auto total = node(3).group().read([](const Tally& tally) { return tally.total(); }).get();
+  EXPECT_THAT(total.outcome.detail, HasSubstr("this node was removed"));
 }
 
 TEST_F(ApiTest, AnInvalidChangeReturnsTheReason) {

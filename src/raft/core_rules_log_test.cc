@@ -552,6 +552,16 @@ TEST(LogRules, ProposalsBeyondTheLimitOfUncommittedBytesAreRefused) {
   EXPECT_FALSE(member.refused(3, Refusal::kBusy));
 }
 
+TEST(LogRules, APausedLeaderRefusesProposalsUntilItsPauseEnds) {
+  Member member = leading();
+  member.share().pause_until_applied(Index{100});
+  member.propose(1);
+  EXPECT_TRUE(member.refused(1, Refusal::kBusy));
+  member.share().pause_until_applied(Index{});
+  member.propose(2);
+  EXPECT_FALSE(member.refused(2, Refusal::kBusy));
+}
+
 TEST(LogRules, AProposalThatReachesTheLimitOfUncommittedBytesIsAccepted) {
   TestOptions options = plain();
   options.max_uncommitted_bytes = 34;

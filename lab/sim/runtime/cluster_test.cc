@@ -100,7 +100,8 @@ TEST(Cluster, UnderFaultsAllResultsAreLinearizable) {
 
 // Half of the leaders have room for only a few uncommitted commands, so that they cut batches.
 TEST(Cluster, UnderFaultsPipelinedCommandsKeepTheirOrder) {
-  const Counts counts = run_seeds(60, [](std::uint64_t seed) {
+  // Only about one seed in a hundred lets an old leader pass back a batch that was overtaken.
+  const Counts counts = run_seeds(200, [](std::uint64_t seed) {
     ClusterSetup setup = setup_of(seed);
     setup.clients = 2;
     setup.through_leader = setup.pipelining = true;

@@ -666,7 +666,7 @@ class NodeSnapshotsRestoredSlowly : public NodeSnapshots {
   }
 };
 
-// A second snapshot arrives while the state machine still reads the files of the first one.
+// The follower needs a second snapshot while its state machine still reads the first one.
 TEST_F(NodeSnapshotsRestoredSlowly, ASnapshotIsKeptUntilTheStateMachineHasRestoredIt) {
   write_some('a');
   const std::size_t behind = leave_follower_behind().second;

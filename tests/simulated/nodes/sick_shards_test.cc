@@ -52,6 +52,25 @@ TEST_F(SickShards, ASlowReplicaStaysWithinTheBudgetAndSlowsNobody) {
   EXPECT_EQ(status(kThird).health, Health::kHealthy);
 }
 
+// The leader has room for all entries, so no snapshot helps the slow replica. With the small cache,
+// its state machine applies much less than a segment at a time.
+TEST_F(SickShards, ASlowReplicaStaysWithinTheBudgetAlthoughItAppliesAllTheTime) {
+  begin([](NodeOptions& options) {
+    if (options.address == "n3:7000") {
+      limit_log(options);
+      options.cache_bytes = 16U << 10U;
+    }
+  });
+  lead(kFirst);
+  slow_ = {kThird};
+  slow_command_ = 40ms;
+  for (int i = 0; i < 50; ++i) {
+    write(10, 5'000);
+    ASSERT_LE(segments_of(kThird), kMaxSegments);
+  }
+  EXPECT_FALSE(restored_.contains(kThird));
+}
+
 TEST_F(SickShards, ASlowLeaderHandsOverOnce) {
   begin(limit_log);
   lead(kThird);
