@@ -100,7 +100,8 @@ TEST(Cluster, UnderFaultsAllResultsAreLinearizable) {
 
 // Half of the leaders have room for only a few uncommitted commands, so that they cut batches.
 TEST(Cluster, UnderFaultsPipelinedCommandsKeepTheirOrder) {
-  // Only about one seed in a hundred lets an old leader pass back a batch that was overtaken.
+  // The test needs many seeds. In only about one of a hundred, an old leader refuses a command
+  // after later commands have already gone to the new leader.
   const Counts counts = run_seeds(200, [](std::uint64_t seed) {
     ClusterSetup setup = setup_of(seed);
     setup.clients = 2;

@@ -204,7 +204,7 @@ class SimulatedServer final : public simenv::Program,
   const std::shared_ptr<env::Notification> started_ = env_.make_notification();
   bool needs_identity_ = false;  // the member joins, and no other member has reported its id yet
   bool is_stopping_ = false;
-  bool is_stalled_ = false;
+  bool is_stalled_ = false;  // from a reported stall or full disk, until the member has caught up
   bool leads_ = false;
   std::optional<Duration> downtime_;           // set by restart()
   SimulatedConnection* connection_ = nullptr;  // the member owns it
