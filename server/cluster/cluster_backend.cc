@@ -282,9 +282,6 @@ void ClusterBackend::on_state_change(GroupId group, const BasicStatus& at, State
 }
 
 void ClusterBackend::on_runtime_event(const RuntimeEvent& event) {
-  if (event.kind == NodeEvent::Kind::kStalled && stats_.disk_is_full()) {
-    return;  // the cause was logged when the disk became full
-  }
   for (RuntimeObserver* observer : settings_.observers) {
     observer->on_runtime_event(event);
   }

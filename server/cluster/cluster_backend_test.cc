@@ -73,25 +73,6 @@ TEST_F(ClusterBackendTest, TransfersPauseForAsLongAsALeadersEntriesTake) {
             std::chrono::milliseconds{20});
 }
 
-TEST_F(ClusterBackendTest, AStallIsNotLoggedIfAFullDiskExplainsIt) {
-  struct EventCounter final : RuntimeObserver {
-    void on_runtime_event(const RuntimeEvent& /*event*/) override { ++events; }
-    void on_state_change(GroupId /*group*/, const BasicStatus& /*at*/,
-                         StateChange /*what*/) override {}
-    int events = 0;
-  } log;
-  ClusterBackend::BackendSettings logging_settings = settings();
-  logging_settings.observers.push_back(&log);
-  ClusterBackend logging_backend{env, loop, std::move(logging_settings)};
-  RuntimeObserver& observer = logging_backend;
-  const RuntimeEvent stall{.message = "nothing is applied", .kind = NodeEvent::Kind::kStalled};
-  observer.on_runtime_event(stall);
-  EXPECT_EQ(log.events, 1);
-  logging_backend.stats().store_full(true);
-  observer.on_runtime_event(stall);
-  EXPECT_EQ(log.events, 1);
-}
-
 TEST_F(ClusterBackendTest, AClientLearnsAtOnceThatTheDiskIsFull) {
   const kv::StoreCommand command{{}, kv::CompactRequest{1}};
   RuntimeObserver& observer = backend;

@@ -17,8 +17,7 @@ std::string_view console_page();  // quorate_embed() in CMakeLists.txt defines i
 namespace quorate::server {
 namespace {
 
-// The backend waits this much longer than the runtime, so that the client gets the runtime's error,
-// which contains the reason.
+// The backend waits this much longer than the runtime, whose error tells the client the reason.
 constexpr Duration kExtraDeadline = std::chrono::seconds{1};
 constexpr Duration kCheckInterval = std::chrono::seconds{1};
 constexpr Duration kSurveyInterval = std::chrono::milliseconds{250};
@@ -233,7 +232,8 @@ void Member::make_backend(Duration request_deadline, const MemberHost::TraceWrit
   settings.on_removed = while_running(&Member::on_removed);
   settings.store_condition = [this] { return repair_.condition(); };
   settings.trace = trace;
-  runtime_log_ = std::make_unique<RuntimeLog>(log_, config_.self, config_.is_first_start);
+  runtime_log_ = std::make_unique<RuntimeLog>(log_, config_.self, config_.is_first_start,
+                                              [this] { return backend_->stats().disk_is_full(); });
   settings.observers = {runtime_log_.get()};
   if (RuntimeObserver* const observer = host_.observer()) {
     settings.observers.push_back(observer);

@@ -50,6 +50,9 @@ void RuntimeLog::on_runtime_event(const RuntimeEvent& event) {
   if (event.kind == NodeEvent::Kind::kMembers) {
     return;  // on_configuration() logs the members with their names
   }
+  if (event.kind == NodeEvent::Kind::kStalled && disk_is_full_()) {
+    return;  // the cause was logged when the disk became full
+  }
   std::vector<LogField> fields;
   for (const RuntimeEvent::Field& field : event.fields) {
     std::visit([&](const auto& value) { fields.emplace_back(field.name, value); }, field.value);

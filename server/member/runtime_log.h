@@ -1,9 +1,11 @@
 // RuntimeLog: logs the events of a member's runtime, and chooses their severity. Thread-safe.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <set>
 #include <string_view>
+#include <utility>
 
 #include "env/mutex.h"
 #include "runtime/common/runtime_observer.h"
@@ -13,8 +15,11 @@ namespace quorate::server {
 
 class RuntimeLog final : public RuntimeObserver {
  public:
-  RuntimeLog(Logger& log, NodeId self, bool is_first_start)
-      : log_(log), self_(self), awaits_peers_(is_first_start) {}
+  RuntimeLog(Logger& log, NodeId self, bool is_first_start, std::function<bool()> disk_is_full)
+      : log_(log),
+        self_(self),
+        disk_is_full_(std::move(disk_is_full)),
+        awaits_peers_(is_first_start) {}
 
   // After a first start, missing peers are normal until this call. Warns of those that are still
   // missing.
@@ -30,6 +35,7 @@ class RuntimeLog final : public RuntimeObserver {
 
   Logger& log_;
   const NodeId self_;
+  const std::function<bool()> disk_is_full_;
   Mutex mutex_;
   bool awaits_peers_ QUORATE_GUARDED_BY(mutex_);
   std::set<NodeId> ever_connected_ QUORATE_GUARDED_BY(mutex_);

@@ -16,7 +16,7 @@ struct WarningCounter final : Logger {
 
 TEST(RuntimeLog, AMissingPeerCausesWarningsFromTheEndOfTheGracePeriodUntilItsRemoval) {
   WarningCounter counter;
-  RuntimeLog log{counter, NodeId{1}, /*is_first_start=*/true};
+  RuntimeLog log{counter, NodeId{1}, /*is_first_start=*/true, [] { return false; }};
   Configuration configuration;
   configuration.voters = {NodeId{1}, NodeId{2}};
   log.on_configuration(GroupId{1}, configuration);
@@ -35,6 +35,18 @@ TEST(RuntimeLog, AMissingPeerCausesWarningsFromTheEndOfTheGracePeriodUntilItsRem
   log.on_configuration(GroupId{1}, configuration);
   log.on_runtime_event(unreachable);
   EXPECT_EQ(counter.warnings, 2);
+}
+
+TEST(RuntimeLog, AStallIsNotLoggedIfAFullDiskExplainsIt) {
+  WarningCounter counter;
+  bool disk_is_full = false;
+  RuntimeLog log{counter, NodeId{1}, /*is_first_start=*/false, [&] { return disk_is_full; }};
+  const RuntimeEvent stall{.message = "nothing is applied", .kind = NodeEvent::Kind::kStalled};
+  log.on_runtime_event(stall);
+  EXPECT_EQ(counter.warnings, 1);
+  disk_is_full = true;
+  log.on_runtime_event(stall);
+  EXPECT_EQ(counter.warnings, 1);
 }
 
 }  // namespace
