@@ -47,8 +47,7 @@ class StoreRun {
         replacements_(environment_, places_,
                       {[this](const MemberMachine& place) { add_machine(place, /*joins=*/true); },
                        [this](const MemberMachine& place) { will_remove(machine_of(place)); },
-                       [this](const MemberMachine& place) { return end(machine_of(place)); },
-                       setup.uses_tls}),
+                       [this](const MemberMachine& place) { return end(place); }, setup.uses_tls}),
         disks_(world_, damaged()),
         faults_(world_, fault_setup(), cluster()) {
     shared_.trace = setup.trace;
@@ -201,10 +200,20 @@ class StoreRun {
       world_.start_after(random_.between(Duration{0}, Duration{std::chrono::seconds{10}}), machine);
     }
   }
-  bool end(Machine& machine) {
-    if (!shared_.have_left.contains(machine.name())) {
+  // A member asks only the members of its own configuration whether it was removed. If all of them
+  // have left the cluster too, it cannot find out, and its operator has to stop it.
+  bool knows_only_former_members(const MemberMachine& place) {
+    const Configuration& known = shared_.configurations[place.machine];
+    return known.contains(place.member) &&
+           std::ranges::none_of(places_, [&](const MemberMachine& current) {
+             return known.contains(current.member);
+           });
+  }
+  bool end(const MemberMachine& place) {
+    if (!shared_.have_left.contains(place.machine) && !knows_only_former_members(place)) {
       return false;
     }
+    Machine& machine = machine_of(place);
     environment_.remove(machine);
     machine.run([](env::Env&) { return nullptr; });
     machine.kill();

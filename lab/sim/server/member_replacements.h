@@ -31,7 +31,8 @@ class MemberReplacements {
   struct MachineControl {
     std::function<void(const MemberMachine& place)> start;  // starts with an empty disk
     std::function<void(const MemberMachine& place)> will_remove;
-    // Switches the machine off forever if its member has stopped. Returns whether it has.
+    // Switches the machine off forever if its member has stopped, or cannot learn of its removal.
+    // Returns whether the machine is off.
     std::function<bool(const MemberMachine& place)> end;
     bool uses_tls = false;
   };

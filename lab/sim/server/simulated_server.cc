@@ -504,9 +504,12 @@ void SimulatedServer::on_state_change(GroupId /*group*/, const BasicStatus& at, 
   shared_.snapshots_installed += what == StateChange::kSnapshotInstalled ? 1 : 0;
 }
 
+void SimulatedServer::on_configuration(GroupId /*group*/, const Configuration& configuration) {
+  shared_.configurations[setup_.machine] = configuration;
+}
+
 void SimulatedServer::on_runtime_event(const RuntimeEvent& event) {
-  // A member with a full disk reports only this cause, and not the stall.
-  if (event.kind == NodeEvent::Kind::kStalled || event.kind == NodeEvent::Kind::kDiskFull) {
+  if (event.kind == NodeEvent::Kind::kStalled) {
     is_stalled_ = true;
   } else if (event.kind == NodeEvent::Kind::kCaughtUp) {
     is_stalled_ = false;

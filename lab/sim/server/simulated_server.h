@@ -58,6 +58,7 @@ struct Shared {
   std::set<std::string> have_left;       // machines whose member has stopped because of its removal
   std::set<std::string> have_published;  // machines whose member has caught up and published itself
   std::set<NodeId> have_had_a_term;      // members that may have voted
+  std::map<std::string, Configuration> configurations;  // the latest one that each machine knows
   std::map<Term, NodeId> leaders;
   // Receives the id of a member that heals itself, at each start. May be empty.
   std::function<void(const std::string& machine, NodeId id)> on_identity;
@@ -189,6 +190,7 @@ class SimulatedServer final : public simenv::Program,
 
   // ---- RuntimeObserver
   void on_state_change(GroupId group, const BasicStatus& at, StateChange what) override;
+  void on_configuration(GroupId group, const Configuration& configuration) override;
   void on_runtime_event(const RuntimeEvent& event) override;
   void note(const std::string& text) override;
   [[nodiscard]] bool traces() const override { return shared_.trace != nullptr; }
@@ -204,7 +206,7 @@ class SimulatedServer final : public simenv::Program,
   const std::shared_ptr<env::Notification> started_ = env_.make_notification();
   bool needs_identity_ = false;  // the member joins, and no other member has reported its id yet
   bool is_stopping_ = false;
-  bool is_stalled_ = false;  // from a reported stall or full disk, until the member has caught up
+  bool is_stalled_ = false;  // from a reported stall, until the member has caught up
   bool leads_ = false;
   std::optional<Duration> downtime_;           // set by restart()
   SimulatedConnection* connection_ = nullptr;  // the member owns it
