@@ -149,8 +149,11 @@ class StoreRun {
 
   [[nodiscard]] std::uint32_t segment_bytes() const {
     // A slow disk needs seconds to begin a new segment.
-    const bool is_small = setup_.disk_faults && setup_.delays.sync == Duration{0};
-    return is_small ? kSmallSegment : MemberSetup{}.segment_bytes;
+    if (!setup_.disk_faults || setup_.delays.sync > Duration{0}) {
+      return MemberSetup{}.segment_bytes;
+    }
+    // The log must hold the writes of a round trip, or even a healthy follower refuses commands.
+    return setup_.delays.round_trip() > Duration{0} ? 4 * kSmallSegment : kSmallSegment;
   }
 
   [[nodiscard]] Members members() const {
