@@ -301,6 +301,11 @@ class StoreRun {
     shared_.disks_can_fail = false;
     world_.heal();
     life_cycle_.heal();
+    // With slow disks, the clients can keep every store busy all the time. A new store is no faster
+    // than the others, so it catches up only when the clients have stopped.
+    if (setup_.delays.sync > Duration{0}) {
+      clients_.wind_down();
+    }
     stores_.heal();
   }
 
