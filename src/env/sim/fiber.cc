@@ -147,6 +147,16 @@ struct Fiber::Implementation {
     ExecutionPoint::leave_for(inside, outside);
     arrived_inside();
   }
+#if defined(QUORATE_FIBER_ASAN)
+  // AddressSanitizer keeps the local variables of each fiber in a fake stack of several megabytes,
+  // and frees it only when it is told of the last switch out of the fiber.
+  void free_fake_stack() {
+    __sanitizer_start_switch_fiber(&fake_outside, memory + guard, kStack);
+    __sanitizer_finish_switch_fiber(fake_inside, &outside_bottom, &outside_size);
+    __sanitizer_start_switch_fiber(nullptr, outside_bottom, outside_size);
+    __sanitizer_finish_switch_fiber(fake_outside, nullptr, nullptr);
+  }
+#endif
 };
 
 Fiber::Fiber() : implementation_(std::make_unique<Implementation>()) {
@@ -170,6 +180,9 @@ Fiber::Fiber() : implementation_(std::make_unique<Implementation>()) {
 }
 
 Fiber::~Fiber() {
+#if defined(QUORATE_FIBER_ASAN)
+  implementation_->free_fake_stack();
+#endif
 #if defined(QUORATE_FIBER_TSAN)
   __tsan_destroy_fiber(implementation_->tsan_inside);
 #endif

@@ -2,7 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include <cstdint>
 #include <exception>
+#include <fstream>
 #include <stdexcept>
 #include <string>
 
@@ -27,6 +29,22 @@ TEST(Fiber, PausesAndContinues) {
   EXPECT_EQ(log, "abc");
   EXPECT_TRUE(fiber.idle());
   EXPECT_THROW(fiber.resume(), AssertionFailed);
+}
+
+TEST(Fiber, FreesItsStacks) {
+  const auto mapped_pages = [] {
+    std::int64_t pages = 0;
+    std::ifstream{"/proc/self/statm"} >> pages;
+    return pages;
+  };
+  const std::int64_t before = mapped_pages();
+  ASSERT_GT(before, 0);
+  for (int i = 0; i < 1000; ++i) {
+    Fiber fiber;
+    fiber.start([&] { EXPECT_GT(mapped_pages(), 0); });
+    fiber.resume();
+  }
+  EXPECT_LT(mapped_pages() - before, 100'000) << "each stack has 256 pages";
 }
 
 TEST(Fiber, CanBeReused) {
