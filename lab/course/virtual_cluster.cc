@@ -229,7 +229,8 @@ void VirtualCluster::send_request(Peer from, Message message) {
     timeline().after(up_to(kFailsWithin), [this, call] { call_failed(call); });
     return;
   }
-  const Duration delay = reliable_ ? hop() : hop() + up_to(kBadDelay);
+  Duration delay = reliable_ ? Duration{0} : up_to(kBadDelay);
+  delay += hop();
   timeline().after(
       delay, [this, call, message = std::move(message), files] { arrive(call, message, files); });
 }

@@ -169,9 +169,9 @@ void compare_password(const AuthContext& with, const SharedLoginRequest& login_r
 // password may have changed, too. Then discards the token, and compares the password again.
 void issue_token(const AuthContext& with, const SharedLoginRequest& login_request,
                  std::int64_t auth_revision, const AuthenticateAnswer& answer) {
-  const auto created = with.context.tokens.create(
-      login_request->name(), auth_revision,
-      hex_of_number(with.context.random()) + hex_of_number(with.context.random()));
+  std::string secret = hex_of_number(with.context.random());
+  secret += hex_of_number(with.context.random());
+  const auto created = with.context.tokens.create(login_request->name(), auth_revision, secret);
   if (!created) {
     answer(status_of(fault::kCannotSign));
     return;

@@ -34,7 +34,8 @@ void PipeliningClients::start(Instant end) {
   end_ = end;
   world_->after(random_.between(Duration{1}, kMaxBetweenBursts), [this] {
     if (world_->now() < end_) {
-      send_burst(random_.below(world_->machines().size()), random_.between(2, kMaxBurst));
+      const std::uint64_t commands = random_.between(2, kMaxBurst);
+      send_burst(random_.below(world_->machines().size()), commands);
       start(end_);
     }
   });
