@@ -15,9 +15,6 @@ import pytest
 from harness import output_of, run
 
 TINY = "--nodes 1000 --pods 1000"
-# Debian's RocksDB is not instrumented. ThreadSanitizer sees its calls of functions such as memcmp(), but not the
-# atomic operations that order them. A file of suppressions would also hide the races in Quorate's callbacks.
-ACCESS_BY_ROCKSDB = re.compile(r" of size \d+ at \w+ by .*\n +#0 \w+ .*\n +#1 .*\(lib(rocksdb|lz4)\.so")
 
 
 def measure(quorate_lab, options):
@@ -140,21 +137,9 @@ def test_resources_without_writes_do_not_stop_the_compactions(quorate_lab):
             "64kb=0,1mb=100,steady,old-watch,compact,kill-leader,1mb=0,steady")
 
 
-def assert_no_reports(folder):
-    reports = [report for file in folder.glob("report.*") for report in file.read_text().split("=" * 18)
-               if re.search(r"ThreadSanitizer:(?! reported)", report)
-               and not ("data race" in report and ACCESS_BY_ROCKSDB.search(report))]
-    if reports:
-        pytest.fail("".join(reports))
-
-
 @pytest.mark.night
 def test_a_loaded_cluster_has_no_data_race(quorate_lab, folder, monkeypatch, request):
-    """Needs the program of the preset tsan, `scripts/setup night`, and its own mount namespace."""
-    # A member pauses while it writes a report. With addr2line, this would take minutes.
-    monkeypatch.setenv("TSAN_OPTIONS", f"exitcode=0:second_deadlock_stack=1:log_path={folder}/report:"
-                                       "external_symbolizer_path=/usr/bin/llvm-symbolizer")
-    request.addfinalizer(lambda: assert_no_reports(folder))
+    """Needs the program of the preset tsan, scripts/with-sanitizer-reports, and its own mount namespace."""
     log = folder / "log"
     flags = ["--election-timeout=5000", "--corrupt-check-time=20s", "--log-level=info", f"--log-outputs=stderr,{log}"]
     # On a small disk, the members take frequent snapshots and keep a short log, so the new member needs a snapshot.

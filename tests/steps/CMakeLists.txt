@@ -136,7 +136,7 @@ step(ci waits monitoring ${pytest} tests/server/monitoring_test.py)
 step(ci alone stalled ${pytest} tests/server/stalled_test.py)
 
 # The server with AddressSanitizer and UndefinedBehaviorSanitizer.
-set(pytest_asan scripts/with-asan-reports ${pytest} --quorate=build/asan/quorate --etcd=stable)
+set(pytest_asan scripts/with-sanitizer-reports ${pytest} --quorate=build/asan/quorate --etcd=stable)
 step(ci waits asan_clients ${pytest_asan} ${client_tests})
 step(ci waits asan_members ${pytest_asan} tests/server/members_test.py)
 step(ci waits asan_rpcs ${pytest_asan} tests/server/rpcs)
@@ -198,9 +198,10 @@ step(night busy same_runs scripts/compare-compilers)
 step(night busy tsan_unit_tests scripts/dev/test tsan)
 set(fleet ${night_pytest} -s tests/server/bench_fleet_test.py)
 build_step(tsan_build tsan quorate)
-step(night alone tsan_server ${with_night_packages} unshare --map-root-user --mount ${fleet} -k data_race)
-step(night busy tsan_memory env TSAN_OPTIONS=halt_on_error=1
-  ${pytest} tests/server/memory_test.py --quorate=build/tsan/quorate -k "take_turns or different_budgets")
+set(with_tsan_reports ${with_night_packages} scripts/with-sanitizer-reports)
+step(night alone tsan_server ${with_tsan_reports} unshare --map-root-user --mount ${fleet} -k data_race)
+step(night busy tsan_memory ${with_tsan_reports}
+  ${pytest} tests/server/memory_test.py --quorate=build/tsan/quorate -k "revisions_take_turns or different_budgets")
 set_property(TEST tsan_server tsan_memory APPEND PROPERTY FIXTURES_REQUIRED tsan_build)
 step(night busy coverage_core scripts/dev/coverage)
 step(night busy coverage_server scripts/dev/coverage server)
