@@ -303,7 +303,7 @@ class StoreRun {
     life_cycle_.heal();
     // With slow disks, the clients can keep every store busy all the time. A new store is no faster
     // than the others, so it catches up only when the clients have stopped.
-    if (setup_.delays.sync > Duration{0}) {
+    if (setup_.delays.sync > Duration{0} && !shared_.may_reject_store.empty()) {
       clients_.wind_down();
     }
     stores_.heal();
