@@ -1,4 +1,4 @@
-"""Tests the runner of the nightly tests and its record, with three small steps."""
+"""Tests the runner of the nightly tests with three small steps, and the script that collects the sanitizers' reports."""
 
 import re
 import shutil
@@ -81,3 +81,11 @@ def test_a_second_night_in_the_same_checkout_is_refused(night, folder):
     (folder / "build/first.sh").write_text("cd ../.. && scripts/dev/night second; test $? = 2")
     _, ran, rows = night("first")
     assert ran == ["first"] and rows[0][0] == "passed"
+
+
+@pytest.mark.parametrize("result, code", [("largest - 1", 0), ("largest + 1", 1)])
+def test_a_report_of_a_sanitizer_fails_a_step_that_ignores_the_process(folder, result, code):
+    source = f"int main() {{ volatile int largest = 0x7fffffff; return {result}; }}"
+    output_of("clang++-19", "-fsanitize=undefined", "-o", folder / "member", "-x", "c++", "-", input=source)
+    done = run(ROOT / "scripts/with-sanitizer-reports", "sh", "-c", "./member || true", cwd=folder)
+    assert (done.returncode, done.stdout.count("signed integer overflow:")) == (code, code)
