@@ -10,7 +10,9 @@ namespace {
 constexpr std::uint64_t kTurnsLostBySlowClient = 16;
 
 void add_cost(std::map<std::uint64_t, std::size_t>& costs, std::uint64_t id, std::size_t added) {
-  if ((costs[id] += added) == 0) {
+  std::size_t& cost = costs[id];
+  cost += added;
+  if (cost == 0) {
     costs.erase(id);
   }
 }
