@@ -177,7 +177,7 @@ std::optional<Outcome> CommandRouter::submit_first(Replica& replica, Queue& queu
     queue.term = at.term;
     return std::nullopt;
   }
-  const Refused& why = std::get<Refused>(answer);
+  const auto& why = std::get<Refused>(answer);
   Outcome refusal = refused(why.why, why.detail, why.leader);
   if (batch.key().route == RequestRoute::kThroughLeader && is_temporary(refusal)) {
     if (auto rejection = gate_.write_rejection_for(replica.id())) {

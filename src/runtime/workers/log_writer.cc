@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 #include <set>
 #include <span>
 #include <utility>
@@ -221,18 +222,18 @@ Result<bool> LogWriter::free_segment() {
   }
   QUORATE_RETURN_IF_ERROR(wal_.write_to_reserve(records));
   std::set<GroupId> deleted;
-  for (auto write = waiting_.rbegin(); write != waiting_.rend(); ++write) {
+  for (wal::GroupWrite& write : std::views::reverse(waiting_)) {
     wal::GroupWrite rest;
-    rest.group = write->group;
-    rest.number = write->number;
-    if (!deleted.contains(write->group)) {
-      rest.entries = std::move(write->entries);
-      rest.encoded = std::move(write->encoded);
+    rest.group = write.group;
+    rest.number = write.number;
+    if (!deleted.contains(write.group)) {
+      rest.entries = std::move(write.entries);
+      rest.encoded = std::move(write.encoded);
     }
-    if (write->deletes_log()) {
-      deleted.insert(write->group);
+    if (write.deletes_log()) {
+      deleted.insert(write.group);
     }
-    *write = std::move(rest);
+    write = std::move(rest);
   }
   return wal_.free_oldest_segment();
 }
