@@ -55,7 +55,7 @@ void LostVolumes::bring_back(simenv::Machine& machine, const Volume& old, Durati
   shared_.may_be_removed.insert(machine.name());
   const Volume replacement = exchange_volume(machine, old, shared_);
   world_.after(length, [this, &machine, replacement] {
-    counts_["old volumes that have stopped"] += shared_.have_left.erase(machine.name());
+    counts_["old volumes that have stopped"] += shared_.have_left.count(machine.name());
     exchange_volume(machine, replacement, shared_);
     shared_.may_be_removed.erase(machine.name());
     with_two_volumes_.erase(&machine);
@@ -68,6 +68,8 @@ Volume exchange_volume(simenv::Machine& machine, const Volume& next, Shared& sha
   previous->copy_from(machine.disk());
   machine.disk().copy_from(*next);
   shared.have_published.erase(machine.name());
+  shared.have_left.erase(machine.name());
+  shared.last_errors.erase(machine.name());
   machine.start();
   return previous;
 }

@@ -16,7 +16,8 @@ namespace quorate::storesim {
 
 using Volume = std::shared_ptr<simenv::SimulatedDisk>;
 
-// Restarts the machine with other files, and returns its previous files.
+// Restarts the machine with other files, and returns its previous files. The other files hold
+// another member, so the function forgets what the previous member has done.
 Volume exchange_volume(simenv::Machine& machine, const Volume& next, Shared& shared);
 
 class LostVolumes {

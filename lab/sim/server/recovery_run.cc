@@ -310,7 +310,6 @@ void RecoveryRun::discard_replaced_member(Machine& machine) {
     return;
   }
   ++report_.counts["volumes of replaced members"];
-  shared_.have_left.erase(machine.name());
   if (shared_.has_second_founding) {
     exchange_volume(machine, std::make_shared<simenv::SimulatedDisk>(0), shared_);
   } else {
