@@ -81,7 +81,7 @@ class CheckedMachines::Checked final : public StateMachine,
       delay_main_group();
       if (group_ == kSimulatedGroup) {
         all_.on_apply_(batch);
-        ++all_.applied_batches_[host_.index()];
+        ++all_.applied_batches_[NodeId{host_.index() + 1}];
       }
       for (std::size_t i = 0; i < batch.size() && is_slow_side_group(); ++i) {
         host_.busy(node_.side_delay);

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <span>
 #include <utility>
@@ -27,8 +28,7 @@ class CheckedMachines {
         observer_(observer),
         report_(report),
         on_apply_(std::move(on_apply)),
-        nodes_(setup.nodes),
-        applied_batches_(setup.nodes) {}
+        nodes_(setup.nodes) {}
 
   std::unique_ptr<StateMachine> make(Machine& host, env::Files& files, GroupId group);
   void add_to(Faults& faults, World& world);
@@ -39,7 +39,7 @@ class CheckedMachines {
 
   void set_hanging(std::size_t machine, bool hangs) { nodes_[machine].hangs = hangs; }
   [[nodiscard]] bool does_any_hang() const;
-  [[nodiscard]] std::vector<std::uint64_t> applied_batches() const { return applied_batches_; }
+  [[nodiscard]] std::map<NodeId, std::uint64_t> applied_batches() const { return applied_batches_; }
   // Makes open(), restore() and apply() fail, so that the replica stops.
   void make_broken(std::size_t machine) { nodes_[machine].is_broken = true; }
   // Ends the failures, because the node has removed the replica.
@@ -65,7 +65,7 @@ class CheckedMachines {
   RunReport& report_;
   OnApply on_apply_;
   std::vector<NodeState> nodes_;
-  std::vector<std::uint64_t> applied_batches_;
+  std::map<NodeId, std::uint64_t> applied_batches_;
   bool is_healed_ = false;
 };
 

@@ -496,8 +496,8 @@ class Run {
             [this](Term term) { return observer_.leader_of(term); }};
   }
 
-  // Returns the function for Goal::batches.
-  std::function<std::vector<std::uint64_t>()> batches() {
+  // Returns the function for Goal::progress.
+  std::function<std::map<NodeId, std::uint64_t>()> batches() {
     return [this] { return state_machines_.applied_batches(); };
   }
 

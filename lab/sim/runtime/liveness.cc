@@ -189,7 +189,7 @@ void LivenessCheck::check(const std::vector<Machine*>& machines) {
 bool reach(World& world, Duration bound, const Goal& goal) {
   std::optional<Index> backlog_end;  // what was committed when the bound first passed
   for (bool has_backlog = true;;) {
-    const std::vector<std::uint64_t> before = goal.batches();
+    std::map<NodeId, std::uint64_t> before = goal.progress();
     const Instant end = world.now() + bound;
     while (!goal.is_reached() && world.now() < end && world.violations().empty()) {
       goal.attempt();
@@ -201,8 +201,7 @@ bool reach(World& world, Duration bound, const Goal& goal) {
     if (!has_backlog || !at || (!backlog_end && at->applied >= at->committed)) {
       return false;
     }
-    const std::size_t machine = at->id.value() - 1;
-    if (goal.batches()[machine] == before[machine]) {
+    if (goal.progress()[at->id] <= before[at->id]) {
       return false;
     }
     backlog_end = backlog_end.value_or(at->committed);

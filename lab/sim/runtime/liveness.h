@@ -106,8 +106,8 @@ struct Goal {
   std::function<bool()> is_reached;
   // Returns the status of the replica for which the goal waits. Simulated time may pass meanwhile.
   std::function<std::optional<BasicStatus>()> awaited_replica;
-  // Returns how many batches the state machine on each machine has applied.
-  std::function<std::vector<std::uint64_t>()> batches;
+  // Returns a count for each node, which grows whenever its state machine applies entries.
+  std::function<std::map<NodeId, std::uint64_t>()> progress;
 };
 // Returns whether the goal is reached within `bound`. No fixed bound covers the backlog of a slow
 // state machine, so the bound begins again as long as the awaited replica works its backlog off.

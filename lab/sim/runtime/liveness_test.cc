@@ -61,7 +61,7 @@ bool is_in_time(std::uint64_t applies, std::chrono::milliseconds done_at) {
   return reach(world, std::chrono::seconds{1},
                {[&] { world.run_for(std::chrono::milliseconds{50}); },
                 [&] { return world.now() >= begun + done_at; }, leader,
-                [&] { return std::vector{applied()}; }});
+                [&] { return std::map<NodeId, std::uint64_t>{{NodeId{1}, applied()}}; }});
 }
 
 TEST(Liveness, AWriteMayWaitForTheBacklogOfASlowLeader) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 #include <optional>
 
 #include "base/fingerprint.h"
@@ -404,17 +405,43 @@ class StoreRun {
              std::ranges::all_of(*hashes,
                                  [&](const auto& each) { return each == hashes->front(); });
     };
-    const Instant end = world_.now() + kConvergence + 10 * setup_.delays.round_trip();
-    while (!agreed() && world_.now() < end && world_.violations().empty()) {
+    const auto attempt = [&] {
       hashes->assign(places_.size(), std::nullopt);
       for (std::size_t i = 0; i < places_.size(); ++i) {
         ask_for_hash(i, hashes);
       }
       world_.run_for(std::chrono::milliseconds{300});
-    }
-    if (!agreed()) {
+    };
+    if (!simenv::reach(world_, kConvergence + 10 * setup_.delays.round_trip(),
+                       {attempt, agreed, [this] { return slowest_member(); },
+                        [this] { return applied_indexes(); }})) {
       report_.note("the members do not reach the same state");
     }
+  }
+
+  std::map<NodeId, std::uint64_t> applied_indexes() {
+    std::map<NodeId, std::uint64_t> applied;
+    for (const MemberMachine& place : places_) {
+      if (SimulatedServer* member = SimulatedEnvironment::member(machine_of(place))) {
+        applied[place.member] = member->backend().applied_index().value();
+      }
+    }
+    return applied;
+  }
+
+  // Returns the member that has applied the least. Its backlog ends where the fastest member is.
+  std::optional<BasicStatus> slowest_member() {
+    const std::map<NodeId, std::uint64_t> applied = applied_indexes();
+    if (applied.empty()) {
+      return std::nullopt;
+    }
+    const auto [slowest, fastest] =
+        std::ranges::minmax_element(applied, {}, [](const auto& each) { return each.second; });
+    BasicStatus status;
+    status.id = slowest->first;
+    status.applied = Index{slowest->second};
+    status.committed = Index{fastest->second};
+    return status;
   }
 
   void ask_for_hash(std::size_t i,
