@@ -17,7 +17,8 @@ void LogBudget::on_old_entries_found(OldEntriesFound& found) {
     groups_.schedule(*replica);
     if (old.is_worth_snapshot) {
       waiting_.push_back(old);
-      replica->pause_until_applied(std::min(old.last, replica->raft().basic_status().committed));
+      const Index committed = replica->raft().basic_status().committed;
+      replica->pause_until_applied(std::min(old.last, committed), turn_.now);
     }
   }
   std::ranges::stable_sort(waiting_, {}, &wal::OldEntries::bytes);
@@ -33,7 +34,7 @@ void LogBudget::pause_stuck_replicas() {
   }
   for (Replica* replica : groups_.all()) {
     if (replica->is_stuck() && !replica->is_paused()) {
-      replica->pause_until_applied(replica->raft().basic_status().applied.next());
+      replica->pause_until_applied(replica->raft().basic_status().applied.next(), turn_.now);
       groups_.schedule(*replica);
     }
   }

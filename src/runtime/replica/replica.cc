@@ -517,10 +517,11 @@ void Replica::update_configuration() {
   }
 }
 
-void Replica::pause_until_applied(Index index) {
+void Replica::pause_until_applied(Index index, Instant now) {
   const BasicStatus at = raft().basic_status();
   if (at.applied < index && !at.stopped && !poisoned() && !is_restoring()) {
     share().pause_until_applied(index);
+    check_stall(at, now);  // the pause may refuse a command, and end before the replica's turn
   }
 }
 

@@ -116,7 +116,7 @@ class Replica {
 
   // Accepts no entries until the state machine has applied the one at `index`, or begins a restore.
   // The caller must schedule the replica.
-  void pause_until_applied(Index index);
+  void pause_until_applied(Index index, Instant now);
   [[nodiscard]] bool is_paused() { return !poisoned() && share().is_paused(); }
   // Returns whether the replica is paused, or its state machine has failed or applies nothing.
   [[nodiscard]] bool is_stuck();

@@ -27,12 +27,21 @@ constexpr NodeId kLeading{1};
 constexpr NodeId kFollowing{2};
 constexpr Term kTerm{1};
 
+struct StallCounter final : RuntimeObserver {
+  void on_state_change(GroupId /*group*/, const BasicStatus& /*at*/,
+                       StateChange /*what*/) override {}
+  void on_runtime_event(const RuntimeEvent& event) override {
+    count += event.kind == NodeEvent::Kind::kStalled ? 1 : 0;
+  }
+  int count = 0;
+};
+
 // Runs one replica. The test plays the roles of all other actors.
 class OneMemberTest : public ::testing::Test {
  protected:
   OneMemberTest(NodeId id, InitialState restored)
       : replica_(kFollowed, core(id, std::move(restored)), std::make_shared<FlightRecorder>(),
-                 nullptr) {
+                 &stalls_) {
     replica_.set_event_queues(turn_.event_queues);
   }
 
@@ -59,6 +68,7 @@ class OneMemberTest : public ::testing::Test {
 
   Instant now_;
   DriverTurn turn_;
+  StallCounter stalls_;
   Replica replica_;
 };
 
@@ -102,6 +112,12 @@ TEST_F(ReplicaTest, AMessageIsSentInTheTurnInWhichItsWriteBecomesDurable) {
   turn();
   turn_.outbox.flush(read);
   EXPECT_THAT(received, SizeIs(2));
+}
+
+// Otherwise, a client could be refused although the log of its member names no cause.
+TEST_F(ReplicaTest, APauseIsReportedBeforeTheNextTurn) {
+  replica_.pause_until_applied(Index{1}, now_);
+  EXPECT_EQ(stalls_.count, 1);
 }
 
 TEST_F(ReplicaTest, OnlyTheNewestAnswersAreKeptWhileTheDiskHangs) {
