@@ -108,15 +108,25 @@ void LivenessCheck::record_faults(const std::vector<Machine*>& machines) {
   }
 }
 
-// Records which nodes cannot expect the vote of the witness. The leader that has created the last
+// Records which nodes cannot expect the vote of the witness. The leader that has sent the last
 // entry of the witness can always expect it, even after a crash.
 void LivenessCheck::compare_logs(const Node& witness) {
   for (auto& [machine, node] : nodes_) {
-    if (!at_least_as_up_to_date(node.last, witness.last) &&
-        node.id != cluster_.leader_of(witness.last.term)) {
+    if (!at_least_as_up_to_date(node.last, witness.last) && !is_only_sender(node.id, witness)) {
       node.behind_witness_at = world_.now();
     }
   }
+}
+
+// Returns whether no other node can have sent the last entry of the witness. A later leader also
+// sends the entries of its predecessor, who may have lost them in a crash.
+bool LivenessCheck::is_only_sender(NodeId id, const Node& witness) const {
+  for (Term term = witness.term; term > witness.last.term; term = Term{term.value() - 1}) {
+    if (const NodeId leader = cluster_.leader_of(term); leader != kNoNode && leader != id) {
+      return false;
+    }
+  }
+  return id == cluster_.leader_of(witness.last.term);
 }
 
 // Sends a write to the node, and records the configuration that the node reports. The time limit
@@ -129,6 +139,7 @@ void LivenessCheck::probe(Machine& machine) {
     const Configuration configuration = works ? status->configuration : Configuration{};
     Node& node = nodes_[&machine];
     node.id = works ? status->at.id : kNoNode;
+    node.term = works ? status->at.term : Term{};
     node.last = works ? status->at.last : LogPosition{};
     if (std::exchange(node.configuration, configuration) != configuration) {
       disturbed_at_[{&machine, &machine}] = world_.now();

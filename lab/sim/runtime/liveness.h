@@ -74,6 +74,7 @@ class LivenessCheck {
     std::uint64_t life = 0;
     NodeId id;
     Configuration configuration;  // without voters if the node has no working replica
+    Term term;
     LogPosition last;
     // When the node last lacked an entry that another leader had sent to the witness.
     Instant behind_witness_at = Instant::min();
@@ -82,6 +83,7 @@ class LivenessCheck {
   void tick();
   void record_faults(const std::vector<Machine*>& machines);
   void compare_logs(const Node& witness);
+  [[nodiscard]] bool is_only_sender(NodeId id, const Node& witness) const;
   void probe(Machine& machine);
   [[nodiscard]] bool has_candidate(const std::vector<Machine*>& machines) const;
   [[nodiscard]] bool is_healthy_majority(const std::vector<Machine*>& machines,

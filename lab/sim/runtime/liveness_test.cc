@@ -6,8 +6,9 @@ namespace quorate::simenv {
 namespace {
 
 // Returns whether the check reports a cluster in which no write succeeds. Node 1 runs, and its log
-// ends at index 5. Node 2 is down. Node 3 is a witness, whose entries are from `leader`.
-bool reports_outage(Index witness_last, NodeId leader) {
+// ends at index 5. Node 2 is down. Node 3 is a witness, whose entries are from `leader`, in
+// term 1. Term 2 has the leader `successor`, if any.
+bool reports_outage(Index witness_last, NodeId leader, NodeId successor = kNoNode) {
   World world{1};
   std::vector<Machine*> machines{&world.add("n1"), &world.add("n2"), &world.add("n3")};
   for (Machine* machine : {machines[0], machines[2]}) {
@@ -20,12 +21,13 @@ bool reports_outage(Index witness_last, NodeId leader) {
   cluster.request_status = [&](Machine& machine, const LivenessCheck::OnStatus& answered) {
     Status status;
     status.at.id = NodeId{machine.index() + 1};
+    status.at.term = Term{2};
     status.at.last = {machine.index() == 2 ? witness_last : Index{5}, Term{1}};
     status.configuration.voters = {NodeId{1}, NodeId{2}, NodeId{3}};
     answered(status);
   };
   cluster.witness = 2;
-  cluster.leader_of = [leader](Term) { return leader; };
+  cluster.leader_of = [=](Term term) { return term == Term{1} ? leader : successor; };
   RunReport report;
   LivenessCheck check{world, std::chrono::seconds{1}, cluster, report};
   check.start(std::chrono::seconds{3});
@@ -40,6 +42,8 @@ TEST(Liveness, AWitnessCountsForAHealthyMajority) {
 TEST(Liveness, AWitnessThatIsAheadCountsOnlyTogetherWithTheLeaderOfItsLastEntry) {
   EXPECT_TRUE(reports_outage(Index{6}, NodeId{1}));
   EXPECT_FALSE(reports_outage(Index{6}, NodeId{2}));
+  EXPECT_TRUE(reports_outage(Index{6}, NodeId{1}, /*successor=*/NodeId{1}));
+  EXPECT_FALSE(reports_outage(Index{6}, NodeId{1}, /*successor=*/NodeId{2}));
 }
 
 // Returns whether a write counts as in time, with a bound of a second. The leader has a backlog of
