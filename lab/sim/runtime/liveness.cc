@@ -144,7 +144,21 @@ void LivenessCheck::probe(Machine& machine) {
     if (std::exchange(node.configuration, configuration) != configuration) {
       disturbed_at_[{&machine, &machine}] = world_.now();
     }
+    if (works) {
+      follow_backlog(machine, status->at);
+    }
   });
+}
+
+void LivenessCheck::follow_backlog(const Machine& machine, const BasicStatus& at) {
+  Node& node = nodes_[&machine];
+  if (node.backlog_seen_at < written_at_) {
+    node.backlog_seen_at = world_.now();
+    node.backlog_end = at.committed;
+  }
+  if (std::exchange(node.applied, at.applied) < at.applied && at.applied < node.backlog_end) {
+    disturbed_at_[{&machine, &machine}] = world_.now();
+  }
 }
 
 // Returns false if the machines include the witness, but no voter that could expect its vote for

@@ -2,7 +2,8 @@
 // time, even while faults affect the other machines.
 //
 // A majority is healthy if its nodes run, their disks work, and the links between them are
-// neither cut nor slowed down. A black hole counts as a cut that ends at once.
+// neither cut nor slowed down. A black hole counts as a cut that ends at once. A node is not
+// healthy while its state machine works off the backlog that it had when the writes stopped.
 //
 // A witness counts, with one exception: it may have entries that all other nodes of the majority
 // lack, because a leader outside of the majority has sent them. It then cannot vote for these
@@ -78,6 +79,9 @@ class LivenessCheck {
     LogPosition last;
     // When the node last lacked an entry that another leader had sent to the witness.
     Instant behind_witness_at = Instant::min();
+    Index applied;
+    Index backlog_end;  // the commit index at the first probe after the last successful write
+    Instant backlog_seen_at = Instant::min();
   };
 
   void tick();
@@ -85,6 +89,7 @@ class LivenessCheck {
   void compare_logs(const Node& witness);
   [[nodiscard]] bool is_only_sender(NodeId id, const Node& witness) const;
   void probe(Machine& machine);
+  void follow_backlog(const Machine& machine, const BasicStatus& at);
   [[nodiscard]] bool has_candidate(const std::vector<Machine*>& machines) const;
   [[nodiscard]] bool is_healthy_majority(const std::vector<Machine*>& machines,
                                          Duration period) const;

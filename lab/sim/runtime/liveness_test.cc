@@ -46,6 +46,38 @@ TEST(Liveness, AWitnessThatIsAheadCountsOnlyTogetherWithTheLeaderOfItsLastEntry)
   EXPECT_FALSE(reports_outage(Index{6}, NodeId{1}, /*successor=*/NodeId{2}));
 }
 
+// Returns whether the check reports a single node on which no write succeeds for four seconds. The
+// node applies ten entries a second, but at most `applies`, and is always `backlog` entries behind.
+bool reports_slow_node(std::uint64_t backlog, std::uint64_t applies) {
+  World world{1};
+  Machine& machine = world.add("n1");
+  machine.run([](env::Env&) { return std::make_unique<Program>(); });
+  machine.start();
+  LivenessCheck::Cluster cluster;
+  cluster.machines = [&] { return std::vector{&machine}; };
+  cluster.write = [](Machine&, const std::function<void()>&) {};
+  cluster.request_status = [&, begun = world.now()](Machine&, const auto& answered) {
+    const auto steps = (world.now() - begun) / std::chrono::milliseconds{100};
+    Status status;
+    status.at.id = NodeId{1};
+    status.at.applied = Index{std::min(applies, static_cast<std::uint64_t>(steps))};
+    status.at.committed = Index{status.at.applied.value() + backlog};
+    status.configuration.voters = {NodeId{1}};
+    answered(status);
+  };
+  RunReport report;
+  LivenessCheck check{world, std::chrono::seconds{1}, cluster, report};
+  check.start(std::chrono::seconds{4});
+  world.run_for(std::chrono::seconds{5});
+  return !report.wrong.empty();
+}
+
+TEST(Liveness, ABacklogExcusesANodeOnlyWhileItAppliesTheOldEntries) {
+  EXPECT_FALSE(reports_slow_node(/*backlog=*/50, /*applies=*/1000));
+  EXPECT_TRUE(reports_slow_node(/*backlog=*/50, /*applies=*/10));
+  EXPECT_TRUE(reports_slow_node(/*backlog=*/10, /*applies=*/1000));
+}
+
 // Returns whether a write counts as in time, with a bound of a second. The leader has a backlog of
 // 50 entries, applies `applies` of them at ten a second, and the write succeeds at `done_at`.
 bool is_in_time(std::uint64_t applies, std::chrono::milliseconds done_at) {
