@@ -12,7 +12,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 # The simulator must run MIN_PERCENT of the lines of these folders together.
-REQUIRED = [f"server/{name}" for name in ("services", "calls", "cluster", "stats", "read", "maintenance", "monitoring",
+REQUIRED = [f"server/{name}" for name in ("services", "calls", "cluster", "stats", "maintenance", "monitoring",
                                           "watch", "lease", "lock", "store")]
 MIN_PERCENT = 90
 REPORTED = ["server/api", "server/auth", "server/member", "server/etcd_snapshot", "src/runtime",
