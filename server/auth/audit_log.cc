@@ -12,6 +12,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/text.h"
 #include "server/grpc/request_type.h"
 #include "server/grpc/status.h"
 #include "server/grpc/typed_handlers.h"
