@@ -150,6 +150,8 @@ void LivenessCheck::probe(Machine& machine) {
   });
 }
 
+// Restarts the time limit for a node that has applied entries since the last probe, but has not
+// reached the end of its backlog yet.
 void LivenessCheck::follow_backlog(const Machine& machine, const BasicStatus& at) {
   Node& node = nodes_[&machine];
   if (node.backlog_seen_at < written_at_) {

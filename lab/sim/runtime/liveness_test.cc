@@ -5,6 +5,15 @@
 namespace quorate::simenv {
 namespace {
 
+// Runs the check for four seconds, with a limit of one second.
+bool finds_violation(World& world, const LivenessCheck::Cluster& cluster) {
+  RunReport report;
+  LivenessCheck check{world, std::chrono::seconds{1}, cluster, report};
+  check.start(std::chrono::seconds{4});
+  world.run_for(std::chrono::seconds{5});
+  return !report.wrong.empty();
+}
+
 // Returns whether the check reports a cluster in which no write succeeds. Node 1 runs, and its log
 // ends at index 5. Node 2 is down. Node 3 is a witness, whose entries are from `leader`, in
 // term 1. Term 2 has the leader `successor`, if any.
@@ -28,11 +37,7 @@ bool reports_outage(Index witness_last, NodeId leader, NodeId successor = kNoNod
   };
   cluster.witness = 2;
   cluster.leader_of = [=](Term term) { return term == Term{1} ? leader : successor; };
-  RunReport report;
-  LivenessCheck check{world, std::chrono::seconds{1}, cluster, report};
-  check.start(std::chrono::seconds{3});
-  world.run_for(std::chrono::seconds{4});
-  return !report.wrong.empty();
+  return finds_violation(world, cluster);
 }
 
 TEST(Liveness, AWitnessCountsForAHealthyMajority) {
@@ -65,11 +70,7 @@ bool reports_slow_node(std::uint64_t backlog, std::uint64_t applies) {
     status.configuration.voters = {NodeId{1}};
     answered(status);
   };
-  RunReport report;
-  LivenessCheck check{world, std::chrono::seconds{1}, cluster, report};
-  check.start(std::chrono::seconds{4});
-  world.run_for(std::chrono::seconds{5});
-  return !report.wrong.empty();
+  return finds_violation(world, cluster);
 }
 
 TEST(Liveness, ABacklogExcusesANodeOnlyWhileItAppliesTheOldEntries) {
