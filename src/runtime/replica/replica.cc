@@ -521,7 +521,9 @@ void Replica::pause_until_applied(Index index, Instant now) {
   const BasicStatus at = raft().basic_status();
   if (at.applied < index && !at.stopped && !poisoned() && !is_restoring()) {
     share().pause_until_applied(index);
-    check_stall(at, now);  // the pause may refuse a command, and end before the replica's turn
+    // The router refuses commands from now on. The next turn would not report a pause that has
+    // ended by then.
+    check_stall(at, now);
   }
 }
 
