@@ -89,3 +89,18 @@ def test_a_report_of_a_sanitizer_fails_a_step_that_ignores_the_process(folder, r
     output_of("clang++-19", "-fsanitize=undefined", "-o", folder / "member", "-x", "c++", "-", input=source)
     done = run(ROOT / "scripts/with-sanitizer-reports", "sh", "-c", "./member || true", cwd=folder)
     assert (done.returncode, done.stdout.count("signed integer overflow:")) == (code, code)
+
+
+@pytest.mark.parametrize("flags, function, code", [
+    (["--ignore-rocksdb"], "memcpy", 0), (["--ignore-rocksdb"], "quorate::Filter::decide()", 1), ([], "memcpy", 1)])
+def test_only_an_access_by_rocksdb_itself_can_be_ignored(flags, function, code):
+    report = f"""WARNING: ThreadSanitizer: data race (pid=7)
+  Write of size 1 at 0x560a11d7e080 by main thread:
+    #0 main main.cc:5:81 (quorate+0x124d)
+
+  Previous read of size 8 at 0x560a11d7e080 by thread T1:
+    #0 {function} <null> (quorate+0x5dda6)
+    #1 <null> <null> (librocksdb.so.7.8+0x1133)
+"""
+    write_report = 'echo "$0" > "${TSAN_OPTIONS##*log_path=}.7"'
+    assert run(ROOT / "scripts/with-sanitizer-reports", *flags, "sh", "-c", write_report, report).returncode == code
