@@ -48,7 +48,7 @@ class EventEncoder {
       out_ = BytesBuilder{format_.head.ByteSizeLong() + plan.bytes};
       rpc::append_encoded(format_.head, out_);
     }
-    append_event(pb::WatchResponse::kEventsFieldNumber, event, format_.prev_kv, out_);
+    append_event(etcdserverpb::WatchResponse::kEventsFieldNumber, event, format_.prev_kv, out_);
     if (--plan.events == 0) {
       messages_.push_back(std::exchange(out_, {}).finish());
     }
