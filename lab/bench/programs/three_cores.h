@@ -95,7 +95,7 @@ class ThreeCores {
       return false;
     }
     const Index before = nodes_[0].basic_status().committed;
-    for (Event& event : inbox_[i]) {
+    for (const Event& event : inbox_[i]) {
       step(i, event);
       counting_ = counting_ && (count_all_ || nodes_[0].basic_status().committed == before);
     }
@@ -125,7 +125,7 @@ class ThreeCores {
   }
 
   void post(Output& output) {
-    const std::size_t self = static_cast<std::size_t>(&output - outputs_.data());
+    const auto self = static_cast<std::size_t>(&output - outputs_.data());
     const WriteNumber number = output.persist.number;
     const Index applied = output.committed.empty() ? Index{} : output.committed.back().index;
     for (Message& message : output.send_now) {
