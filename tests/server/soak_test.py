@@ -194,6 +194,15 @@ class Activities:
                 client = None
 
 
+def count_series(page):
+    """Counts the series for the successes and the failures of one type of request only once.
+
+    The server adds those for the failures when the first request of the type fails, which may be long after the warm-up.
+    """
+    lines = page.replace('success="false"', 'success="true"').splitlines()
+    return len({line.rpartition(" ")[0] for line in lines if not line.startswith("#")})
+
+
 def sample_of(process):
     sizes = []
     for folder, _, names in os.walk(process.data):
@@ -203,7 +212,7 @@ def sample_of(process):
     return {"memory": process.memory("VmRSS"), "disk": sum(sizes), "files": len(sizes),
             "descriptors": len(os.listdir(f"/proc/{process.process.pid}/fd")),
             "threads": len(os.listdir(f"/proc/{process.process.pid}/task")),
-            "series": sum(not line.startswith("#") for line in process.page("/metrics").splitlines())}
+            "series": count_series(process.page("/metrics"))}
 
 
 def growth_in(samples):
@@ -256,6 +265,13 @@ def soak(quorate, cluster, folder, monkeypatch, minutes):
 def folder(on_disk):
     """Replaces the usual folder, which may be in memory."""
     return on_disk
+
+
+def test_a_new_label_counts_as_growth_but_the_first_failure_of_a_request_does_not():
+    page = '# TYPE requests counter\nrequests{success="true",type="Put"} 7\n'
+    assert count_series(page) == 1
+    assert count_series(page + 'requests{success="false",type="Put"} 1\n') == 1
+    assert count_series(page + 'requests{success="false",type="Put of key 2"} 1\n') == 2
 
 
 @pytest.mark.night
