@@ -127,7 +127,8 @@ step(ci waits guide ${pytest} tests/server/guide_test.py)
 step(ci waits timing ${pytest} tests/server/timing_test.py)
 step(ci waits idle ${pytest} tests/server/idle_test.py)
 step(ci waits logs ${pytest} tests/server/logs_test.py)
-step(ci waits operate ${pytest} tests/server/operate_test.py tests/server/limits_test.py tests/server/gateway_test.py)
+step(ci waits operate ${pytest} tests/server/operate_test.py tests/server/limits_test.py tests/server/gateway_test.py
+  tests/server/soak_test.py)
 step(ci waits damage ${pytest} tests/server/damage_test.py)
 step(ci waits full_disk unshare --map-root-user --mount ${pytest} tests/server/full_disk_test.py
   tests/server/changed_directory_test.py)
