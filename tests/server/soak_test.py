@@ -195,12 +195,13 @@ class Activities:
 
 
 def count_series(page):
-    """Counts the series for the successes and the failures of one type of request only once.
+    """Counts the series of a page of metrics, except those for failures that have a counterpart for successes.
 
-    The server adds those for the failures when the first request of the type fails, which may be long after the warm-up.
+    The server adds such series when a type of request fails for the first time, which may be long after the warm-up.
     """
-    lines = page.replace('success="false"', 'success="true"').splitlines()
-    return len({line.rpartition(" ")[0] for line in lines if not line.startswith("#")})
+    series = [line.rpartition(" ")[0] for line in page.splitlines() if not line.startswith("#")]
+    failures = {name.replace('success="true"', 'success="false"') for name in series if 'success="true"' in name}
+    return sum(name not in failures for name in series)
 
 
 def sample_of(process):
@@ -270,6 +271,7 @@ def folder(on_disk):
 def test_a_new_label_counts_as_growth_but_the_first_failure_of_a_request_does_not():
     page = '# TYPE requests counter\nrequests{success="true",type="Put"} 7\n'
     assert count_series(page) == 1
+    assert count_series(page + page) == 2
     assert count_series(page + 'requests{success="false",type="Put"} 1\n') == 1
     assert count_series(page + 'requests{success="false",type="Put of key 2"} 1\n') == 2
 
