@@ -33,6 +33,9 @@ class StreamEvents {
   virtual void opened() = 0;
   // Data has arrived. `bytes` is valid only during the call.
   virtual void received(std::string_view bytes) = 0;
+  // Returns how many bytes the next call of received() should deliver at most. The rest stays in
+  // the operating system. Simulated streams and layers may ignore this limit.
+  [[nodiscard]] virtual std::size_t receive_limit() const { return SIZE_MAX; }
   // The system has accepted all bytes that were passed to send(). Several calls of send() can lead
   // to one event.
   virtual void drained() = 0;

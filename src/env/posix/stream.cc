@@ -202,7 +202,8 @@ void Connection::ready(std::uint32_t what) {
 
 void Connection::receive() {
   const std::span<char> buffer = reactor_.receive_buffer();
-  const ssize_t count = ::recv(socket_.number(), buffer.data(), buffer.size(), 0);
+  const std::size_t limit = std::min(buffer.size(), events_->receive_limit());
+  const ssize_t count = ::recv(socket_.number(), buffer.data(), limit, 0);
   if (count > 0) {
     events_->received({buffer.data(), static_cast<std::size_t>(count)});
   } else if (count == 0 && send_failure_ != 0) {

@@ -89,11 +89,13 @@ struct Side : StreamEvents {
   std::function<void()> on_drained = [] {};
   std::function<bool()> on_half_closed = [] { return false; };
   std::function<void()> on_closed = [] {};
+  std::size_t limit = SIZE_MAX;
   std::string all;
   Awaited<std::string> end;
 
   void opened() override { on_opened(); }
   void received(std::string_view bytes) override { on_received(bytes); }
+  [[nodiscard]] std::size_t receive_limit() const override { return limit; }
   void drained() override { on_drained(); }
   bool half_closed() override { return on_half_closed(); }
   void closed(const Error& why) override {
@@ -279,6 +281,18 @@ TEST_F(PosixActor, TenMegabytesInPiecesOfEverySizeAreEchoedUnchanged) {
     EXPECT_TRUE(client_.all == text);
     EXPECT_EQ(client_.stream->unsent(), 0U);
   });
+}
+
+TEST_F(PosixActor, AStreamReadsNoMoreAtOnceThanItsListenerAccepts) {
+  Awaited<std::size_t> first_piece;
+  server_.limit = 10;
+  server_.on_received = [&](std::string_view bytes) {
+    server_.stream->want(false);
+    first_piece.set(bytes.size());
+  };
+  client_.on_opened = [&] { client_.send(pattern(1000)); };
+  connect(listen());
+  EXPECT_EQ(first_piece.get(), 10U);
 }
 
 TEST_F(PosixActor, ASenderWaitsWhileTheReceiverDoesNotRead) {
