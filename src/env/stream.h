@@ -71,6 +71,8 @@ class Stream {
   [[nodiscard]] virtual std::string peer() const = 0;
   // Returns the user that the client's certificate names, or an empty string.
   [[nodiscard]] virtual std::string user() const { return {}; }
+  // Returns an upper bound for the memory that a TLS handshake holds beyond an idle connection's.
+  [[nodiscard]] virtual std::size_t handshake_memory() const { return 0; }
   // Resumes reading if `more` is true. Otherwise stops reading, and flow control stops the peer.
   virtual void want(bool more) = 0;
 };

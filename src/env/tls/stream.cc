@@ -59,6 +59,18 @@ std::optional<bool> begins_with_tls(std::string_view bytes) {
   return bytes.size() > kVersion ? std::optional{bytes[kVersion] == 3} : std::nullopt;
 }
 
+// Frees the certificates that the client has sent but that aren't part of its verified chain. No CA
+// vouches for their size. Requires: the session is new, so that no other connection uses it.
+void drop_unused_certificates(SSL& connection) {
+  STACK_OF(X509)* const sent = SSL_get_peer_cert_chain(&connection);
+  STACK_OF(X509)* const verified = SSL_get0_verified_chain(&connection);
+  for (int i = sk_X509_num(sent) - 1; i >= 0; --i) {
+    if (sk_X509_find(verified, sk_X509_value(sent, i)) < 0) {  // compares the pointers
+      X509_free(sk_X509_delete(sent, i));
+    }
+  }
+}
+
 // Removes the session from OpenSSL's cache if the client has sent unusually large certificates.
 // Parsed certificates can need ten times their size, so such sessions could fill the memory.
 void forget_large_session(SSL& connection) {
@@ -152,11 +164,11 @@ void TlsPort::replace(std::shared_ptr<const Credentials> credentials) {
 void TlsPort::limit_handshakes(const TlsStream& receiver) {
   std::size_t memory = 0;
   for (const TlsStream* each : handshakes_) {
-    memory += env::handshake_memory(each->handshake_bytes());
+    memory += each->handshake_memory();
   }
   while (memory > kMaxHandshakeMemory) {
     TlsStream* const oldest = handshakes_.at(handshakes_.front() == &receiver ? 1 : 0);
-    memory -= env::handshake_memory(oldest->handshake_bytes());
+    memory -= oldest->handshake_memory();
     remove_handshake(*oldest);
     const std::string why = "too many clients have not completed their TLS handshake";
     report_rejection(oldest->peer(), why);
@@ -255,22 +267,29 @@ struct TlsStream::Session {
 
   const std::shared_ptr<const Credentials> credentials;
   const std::unique_ptr<SSL, Deleter> ssl;
+  std::string step_input;        // for the next step of the handshake
   std::string_view received;     // bytes that OpenSSL has not read yet
   std::vector<Bytes> encrypted;  // output of OpenSSL
   std::string refusal;           // why check_certificate() has refused the other side
   // These counters include only received data.
+  std::size_t hello_bytes = 0;
   std::uint64_t key_updates = 0;
   std::uint64_t decrypted_bytes = 0;
 };
 
-// Counts the received key updates. OpenSSL calls this function for each record and each
-// message of the TLS protocol.
+// Counts the received key updates and the size of the ClientHello. OpenSSL calls this function for
+// each record and each message of the TLS protocol.
 void TlsStream::Session::count_message(int is_sent, int /*version*/, int type, const void* bytes,
                                        std::size_t size, SSL* connection, void* /*unused*/) {
   auto& session = *static_cast<Session*>(SSL_get_app_data(connection));
-  if (is_sent == 0 && type == SSL3_RT_HANDSHAKE && size > 0 &&
-      *static_cast<const unsigned char*>(bytes) == SSL3_MT_KEY_UPDATE) {
+  if (is_sent != 0 || type != SSL3_RT_HANDSHAKE || size == 0) {
+    return;
+  }
+  const unsigned char message = *static_cast<const unsigned char*>(bytes);
+  if (message == SSL3_MT_KEY_UPDATE) {
     ++session.key_updates;
+  } else if (message == SSL3_MT_CLIENT_HELLO) {
+    session.hello_bytes = std::max(session.hello_bytes, size);
   }
 }
 
@@ -360,6 +379,14 @@ std::string TlsStream::user() const {
   return state_ == TlsState::kOpen ? session_->credentials->user_of(*session_->ssl) : std::string{};
 }
 
+std::size_t TlsStream::handshake_memory() const {
+  if (session_ == nullptr) {
+    return 0;
+  }
+  return state_ == TlsState::kOpen ? env::kept_handshake_memory(session_->hello_bytes)
+                                   : env::handshake_memory(handshake_bytes_);
+}
+
 void TlsStream::want(bool more) {
   wants_input_ = more;
   if (!is_in_handshake_step_) {
@@ -385,7 +412,8 @@ struct TlsStream::HandshakeStep {
   std::string error;
   std::string rest;  // the bytes after the handshake
 
-  void run(Session& session, std::string_view input, const std::string& client) {
+  void run(Session& session, const std::string& client) {
+    const std::string input = std::exchange(session.step_input, {});
     session.received = input;
     ERR_clear_error();
     const int result = SSL_do_handshake(session.ssl.get());
@@ -394,6 +422,9 @@ struct TlsStream::HandshakeStep {
       error = session.refusal.empty() ? explain_failure(session.ssl.get()) : session.refusal;
       ERR_clear_error();
     } else if (done && !client.empty()) {
+      if (SSL_session_reused(session.ssl.get()) == 0) {
+        drop_unused_certificates(*session.ssl);
+      }
       forget_large_session(*session.ssl);
       auto allowed = verify_resumed_session(*session.ssl);
       if (allowed) {
@@ -430,9 +461,14 @@ void TlsStream::continue_handshake() {
   }
   is_in_handshake_step_ = true;
   const auto step = std::make_shared<HandshakeStep>();
-  auto work = [session = session_, input = std::exchange(input_, {}), step,
+  session_->step_input = std::exchange(input_, {});
+  // A queued step must not keep the session of a closed connection, because clients can reset
+  // connections faster than the thread completes steps.
+  auto work = [weak_session = std::weak_ptr{session_}, step,
                client = is_client() ? std::string{} : peer()] {
-    step->run(*session, input, client);
+    if (const std::shared_ptr<Session> session = weak_session.lock()) {
+      step->run(*session, client);
+    }
   };
   if (!port_->options_.offload) {
     work();

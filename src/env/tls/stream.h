@@ -111,13 +111,13 @@ class TlsStream final : public env::Stream, private env::StreamEvents {
   [[nodiscard]] std::size_t unsent() const override;
   [[nodiscard]] std::string peer() const override { return below_->peer(); }
   [[nodiscard]] std::string user() const override;
+  [[nodiscard]] std::size_t handshake_memory() const override;
   void want(bool more) override;
 
   // Closes the connection if the port's current credentials refuse the certificate.
   void check_again();
   // Closes the connection because of an error.
   void fail(const std::string& why);
-  [[nodiscard]] std::size_t handshake_bytes() const { return handshake_bytes_; }
 
  private:
   enum class TlsState : std::uint8_t {

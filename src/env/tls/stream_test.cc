@@ -224,6 +224,35 @@ TEST_F(TlsStreamTest, HandshakesCanRunOnAnotherThread) {
   tasks.front()();
 }
 
+TEST_F(TlsStreamTest, AQueuedHandshakeStepDoesNotKeepTheSessionOfAClosedConnection) {
+  std::function<void()> queued;
+  offload_ = [&queued](const auto& work, const auto& /*done*/) { queued = work; };
+  connect();
+  // Each session holds a reference to the credentials with which it began.
+  const auto credentials = Credentials::load(server_).value();
+  port_->replace(credentials);
+  const auto references = credentials.use_count();
+  auto below = std::make_unique<MemoryStream>();
+  MemoryStream& end = *below;
+  at_server_.hold(port_->layer().accept(std::move(below)));
+  end.events().received("\x16\3\1");
+  EXPECT_EQ(credentials.use_count(), references + 1);
+  at_server_.stream.reset();
+  EXPECT_EQ(credentials.use_count(), references);
+  queued();
+}
+
+TEST_F(TlsStreamTest, AnOrdinaryHandshakeHoldsMemoryOnlyUntilItIsComplete) {
+  auto below = std::make_unique<MemoryStream>();
+  MemoryStream& end = *below;
+  at_server_.hold(accept(std::move(below)));
+  EXPECT_EQ(at_server_.stream->handshake_memory(), 0U);
+  end.events().received("\x16\3\1");
+  EXPECT_GT(at_server_.stream->handshake_memory(), 50'000U);
+  connect();
+  EXPECT_EQ(at_server_.stream->handshake_memory(), 0U);
+}
+
 TEST_F(TlsStreamTest, PlainTextIsRejected) {
   auto below = std::make_unique<MemoryStream>();
   MemoryStream& end = *below;
