@@ -55,11 +55,15 @@ struct Http2Session::Callbacks {
     return guarded(user, [&](Http2Session& session) { session.frame_received(*frame); });
   }
 
-  // Cancels the deadline for a request head that nghttp2 has refused.
-  static int invalid_frame(nghttp2_session* /*handle*/, const nghttp2_frame* /*frame*/,
-                           int /*error*/, void* user) {
+  // Cancels the deadline for a request head that nghttp2 has refused. Go's gRPC client closes every
+  // connection with a GOAWAY whose stream ID nghttp2 rejects, which isn't worth reporting.
+  static int invalid_frame(nghttp2_session* /*handle*/, const nghttp2_frame* frame, int /*error*/,
+                           void* user) {
     auto& session = *static_cast<Http2Session*>(user);
     session.head_alarm_.cancel();
+    if (frame->hd.type == NGHTTP2_GOAWAY) {
+      session.has_said_goodbye_ = true;
+    }
     return 0;
   }
 
@@ -273,7 +277,8 @@ void Http2Session::frame_received(const nghttp2_frame& frame) {
 }
 
 void Http2Session::frame_sent(const nghttp2_frame& frame) {
-  if (frame.hd.type == NGHTTP2_GOAWAY && frame.goaway.error_code != NGHTTP2_NO_ERROR) {
+  if (frame.hd.type == NGHTTP2_GOAWAY && frame.goaway.error_code != NGHTTP2_NO_ERROR &&
+      !has_said_goodbye_) {
     context_.options.on_cut_off(owner_.peer(), rpc::CutOff::kProtocol);
   }
   if (frame.hd.type != NGHTTP2_HEADERS && frame.hd.type != NGHTTP2_DATA) {

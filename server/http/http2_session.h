@@ -149,6 +149,7 @@ class Http2Session final : public Session, public CallbackExceptions<Http2Sessio
   const std::shared_ptr<rpc::SendBacklog> backlog_;
   Instant last_received_;          // when the client last sent data
   bool pinged_ = false;            // no data has arrived since the last keepalive ping
+  bool has_said_goodbye_ = false;  // the client has sent a GOAWAY that nghttp2 rejects
   env::CallbackTimer head_alarm_;  // timeout for incomplete request headers
   env::CallbackTimer keepalive_alarm_;
   env::CallbackTimer notice_alarm_;

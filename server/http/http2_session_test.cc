@@ -280,6 +280,25 @@ TEST(Http2Session, ShutdownSendsTwoGoawaysAndFinishesTheRunningCalls) {
   EXPECT_TRUE(client.server().session().is_over());
 }
 
+TEST(Http2Session, TheGoodbyeOfAGoClientIsNoProtocolViolation) {
+  int violations = 0;
+  HttpOptions options;
+  options.on_cut_off = [&](const std::string& /*client*/, rpc::CutOff /*why*/) { ++violations; };
+  World world{options};
+  const auto violations_after = [&](std::string_view frame) {
+    Http2Client client{world};
+    client.exchange();
+    client.server().give(frame);
+    client.exchange();
+    EXPECT_TRUE(client.server().session().is_over());
+    return violations;
+  };
+  const std::string_view goaway_with_odd_stream{"\0\0\x08\7\0\0\0\0\0\x7f\xff\xff\xff\0\0\0\0", 17};
+  const std::string_view data_without_stream{"\0\0\0\0\0\0\0\0\0", 9};
+  EXPECT_EQ(violations_after(goaway_with_odd_stream), 0);
+  EXPECT_EQ(violations_after(data_without_stream), 1);
+}
+
 TEST(Http2Session, AnInvalidFrameEndsTheSession) {
   World world;
   Client<Http2Session> server{world};
