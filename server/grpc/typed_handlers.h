@@ -44,6 +44,19 @@ inline bool decode(std::string_view bytes, google::protobuf::MessageLite& into) 
   return into.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
 }
 
+// Decodes a request and drops its unknown fields. Parsed, they can take twenty times their size,
+// which a waiting call would keep without counting it.
+template <class Request>
+bool decode_request(std::string_view bytes, Request& into) {
+  if (!decode(bytes, into)) {
+    return false;
+  }
+  if (!Request::GetReflection()->GetUnknownFields(into).empty()) {
+    into.DiscardUnknownFields();
+  }
+  return true;
+}
+
 inline Status malformed_message() {
   return {Code::kInternal, "the message is not a valid request of this method"};
 }
@@ -92,7 +105,7 @@ class UnaryHandler final : public Handler {
 
   void on_message(std::string_view bytes) override {
     Request request;
-    if (!decode(bytes, request)) {
+    if (!decode_request(bytes, request)) {
       call_.finish(malformed_message());
       return;
     }
@@ -120,7 +133,7 @@ class StreamHandler : public Handler {
 
   void on_message(std::string_view bytes) final {
     Request request;
-    if (decode(bytes, request)) {
+    if (decode_request(bytes, request)) {
       on_request(request);
     } else {
       call_.finish(malformed_message());
