@@ -33,6 +33,7 @@ struct LongReadLimits {
   // The values of one piece stay in the processor's cache until they are encoded.
   std::size_t piece_bytes = std::size_t{512} << 10U;
   std::size_t short_readers = 16;  // how many short reads can wait for the disk at the same time
+  std::size_t large_readers = 4;   // how many large responses are built at the same time
 };
 
 // For KV.RangeStream.

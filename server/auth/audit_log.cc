@@ -117,9 +117,18 @@ class AuditLog::RecordedCall final : public rpc::Handler {
         method_(method),
         call_(call),
         inner_(method.method.begin(call)),
-        peer_(call.peer()) {}
+        peer_(call.peer()) {
+    // The port rejects a large request from an unauthenticated caller before it has arrived.
+    call.on_end([this](rpc::Code code) {
+      if (!has_message_ &&
+          (code == rpc::Code::kUnauthenticated || code == rpc::Code::kInvalidArgument)) {
+        write("an unread request", rpc::name_of(code));
+      }
+    });
+  }
 
   void on_message(std::string_view bytes) override {
+    has_message_ = true;
     // While authentication is disabled, only the client's certificate can name a user.
     const bool needs_user = log_.tokens_.enabled();
     user_ = needs_user ? log_.tokens_.identify(call_.metadata()).user : call_.metadata().user;
@@ -207,6 +216,7 @@ class AuditLog::RecordedCall final : public rpc::Handler {
   const std::unique_ptr<rpc::Handler> inner_;
   const std::string peer_;
   std::string user_;
+  bool has_message_ = false;
   std::uint64_t records_ = 0;
   std::uint64_t skipped_ = 0;
 };

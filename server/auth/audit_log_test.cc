@@ -191,6 +191,13 @@ TEST_F(AuditLogTest, ALargeRequestWithoutALoginIsRecordedUnread) {
   EXPECT_THAT(records_[0].request, HasSubstr("an unread request of"));
 }
 
+TEST_F(AuditLogTest, ARequestThatThePortRejectsBeforeItHasArrivedIsRecorded) {
+  TestCall rejected{"an expired token"};
+  const auto handler = router.find("/etcdserverpb.KV/Put")->begin(rejected);
+  rejected.finish(status_of(fault::kInvalidToken));
+  EXPECT_THAT(take_methods(), ElementsAre("KV/Put Unauthenticated"));
+}
+
 TEST_F(AuditLogTest, AHugeNameIsShortened) {
   pb::AuthUserDeleteRequest request;
   request.set_name(std::string(1'000'000, 'a'));

@@ -18,13 +18,24 @@ constexpr std::size_t kMaxVersions = 32;
 // The most messages that a delayed stream buffers. The method later handles them without a pause.
 constexpr std::size_t kMaxDelayedMessages = 10'000;
 
+// Returns OK if the caller is logged in or authentication is disabled, and otherwise the error.
+rpc::Status authentication_of(Tokens& tokens, const rpc::Metadata& caller) {
+  if (!tokens.enabled()) {
+    return {};
+  }
+  const ClientIdentity identity = tokens.identify(caller);
+  const bool is_anonymous = identity.status.ok() && identity.user.empty();
+  return is_anonymous ? status_of(kv::StoreRefusal::kUserEmpty) : identity.status;
+}
+
 // Returns whether this member would refuse the caller, possibly only because it has not yet applied
 // a login or the end of authentication.
-bool may_lag_behind_caller(Tokens& tokens, const rpc::Method& method, const rpc::Metadata& caller) {
+bool may_lag_behind_caller(Tokens& tokens, const rpc::Method& method, const rpc::Metadata& caller,
+                           const rpc::Status& authentication) {
   if (caller.token.empty()) {
-    return tokens.enabled() && caller.user.empty() && method.login == rpc::LoginRule::kLoginFirst;
+    return !authentication.ok() && method.login == rpc::LoginRule::kLoginFirst;
   }
-  return tokens.identify(caller).user.empty() && !tokens.is_never_valid(caller.token);
+  return (!tokens.enabled() || !authentication.ok()) && !tokens.is_never_valid(caller.token);
 }
 
 // Returns whether this member knows no leader, although it has known one since its start.
@@ -115,6 +126,8 @@ class DelayedCall final : public rpc::Handler, private rpc::ReplyReceiver {
     if (half_closed_ && !reply.over()) {
       handler_->on_half_close();
     }
+    // This comes last, because it can pass further messages to the handler.
+    call_.set_authentication(authentication_of(context_.tokens, call_.metadata()));
   }
 
   ServiceContext& context_;
@@ -141,13 +154,8 @@ void CallChecks::require_logins(rpc::Router& router) {
       return method.begin;
     }
     return [&tokens = context_.tokens, method](rpc::Call& call) -> std::unique_ptr<rpc::Handler> {
-      const ClientIdentity identity = tokens.identify(call.metadata());
-      if (!tokens.enabled() || !identity.user.empty()) {
-        return method.begin(call);
-      }
-      const rpc::Status why =
-          identity.status.ok() ? status_of(kv::StoreRefusal::kUserEmpty) : identity.status;
-      return std::make_unique<RefusedCall>(method, call, why);
+      const rpc::Status why = authentication_of(tokens, call.metadata());
+      return why.ok() ? method.begin(call) : std::make_unique<RefusedCall>(method, call, why);
     };
   });
 }
@@ -162,6 +170,8 @@ std::unique_ptr<rpc::Handler> CallChecks::begin(const rpc::Method& method, rpc::
   loop_.assert_on_loop();
   const rpc::Metadata& metadata = call.metadata();
   count(method, metadata.client_version);
+  const rpc::Status authentication = authentication_of(context_.tokens, metadata);
+  call.set_authentication(authentication);
   const bool lacks_leader = metadata.needs_leader && context_.backend.leader() == kNoNode;
   if (lacks_leader && has_lost_leader(context_.backend)) {
     return std::make_unique<RefusedCall>(method, call, status_of(fault::kNoLeader));
@@ -169,7 +179,10 @@ std::unique_ptr<rpc::Handler> CallChecks::begin(const rpc::Method& method, rpc::
   if (method.length == rpc::CallLength::kLong) {
     add_long_call({call.reply(), metadata.needs_leader});
   }
-  if (lacks_leader || may_lag_behind_caller(context_.tokens, method, metadata)) {
+  if (lacks_leader || may_lag_behind_caller(context_.tokens, method, metadata, authentication)) {
+    if (!authentication.ok()) {
+      call.set_authentication(std::nullopt);
+    }
     return std::make_unique<DelayedCall>(context_, method, call);
   }
   return begin_known(context_, method, call);

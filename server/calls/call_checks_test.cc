@@ -79,6 +79,20 @@ TEST_F(CallChecksTest, WithALeaderNoCallIsRefused) {
   EXPECT_FALSE(stream.call.is_finished() || unary.call.is_finished());
 }
 
+TEST_F(CallChecksTest, ThePortLearnsWhetherTheCallerIsAuthenticated) {
+  const auto authentication_with = [this](const std::string& token) {
+    TestCall call{token};
+    router.find("/etcdserverpb.KV/Put")->begin(call);
+    return call.authentication;
+  };
+  EXPECT_EQ(authentication_with(""), rpc::Status{});
+  enable_auth();
+  let_in("root", "valid.5");
+  EXPECT_EQ(authentication_with("valid.5"), rpc::Status{});
+  EXPECT_EQ(authentication_with(""), status_of(kv::StoreRefusal::kUserEmpty));
+  EXPECT_EQ(authentication_with("old.5"), status_of(fault::kInvalidToken));
+}
+
 TEST_F(CallChecksTest, WithoutALeaderACallThatRequiresOneIsRefused) {
   backend.fail_with(fault::kNoLeader);
   EXPECT_EQ(status_of_call({router, kUnary, true}), status_of(fault::kNoLeader));

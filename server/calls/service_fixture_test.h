@@ -319,10 +319,17 @@ class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
     }
   }
   void on_end(std::function<void(rpc::Code)> callback) override { on_end_ = std::move(callback); }
+  void set_authentication(const std::optional<rpc::Status>& status) override {
+    authentication = status;
+  }
+  [[nodiscard]] bool readmit_as_read() override { return is_readmitted = true; }
+
+  std::optional<rpc::Status> authentication;
+  bool is_readmitted = false;
 
   [[nodiscard]] const std::vector<Bytes>& sent() const { return sent_; }
   void limit_messages(std::size_t bytes) { channel_->max_message_bytes = bytes; }
-  void set_client(rpc::ClientId client) { channel_->owner.client = client; }
+  void set_connection(rpc::ConnectionId id) { channel_->owner.connection = id; }
   void wants_leader(bool wanted) { metadata_.needs_leader = wanted; }
   void set_client_version(std::string version) { metadata_.client_version = std::move(version); }
   // From now on, sent messages count as unsent and keep their permits until read_all().

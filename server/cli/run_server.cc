@@ -371,8 +371,8 @@ std::optional<int> run_member(env::Env& env, const ServeOptions& options, Server
 
 int serve(ServeOptions options, ServerLog& log) {
   const sigset_t signals = block_signals();
-  options.max_connections = allow_connections(log, options);
   apply_memory_budget(choose_memory_budget(log, options), options);
+  options.max_connections = allow_connections(log, options);
   for (const std::string& warning : options.warnings) {
     log.warn("a flag needs attention", {{"reason", warning}});
   }

@@ -17,11 +17,15 @@ void lower_to(std::size_t& limit, std::size_t bytes) { limit = std::min(limit, b
 
 void limit_requests(const MemoryShares& shares, ServeOptions& options) {
   // The largest request must fit, even if --max-request-bytes is too high for the budget.
-  options.max_connection_memory = std::max(shares.clients, 4 * options.max_request_bytes);
+  options.max_connection_memory = std::max(shares.clients / 4 * 3, 4 * options.max_request_bytes);
   options.max_write_bytes = std::max(shares.writes, options.max_request_bytes);
   options.pause_at_pending_bytes = options.max_write_bytes / 4;
   options.max_pending_bytes = options.max_write_bytes / 4 * 3;
-  lower_to(options.messages.request_memory, shares.clients / 8);
+  options.messages.request_memory = options.max_write_bytes / 2;
+  if (!options.given.contains("max-connections")) {
+    constexpr std::size_t kConnectionsPerMebibyte = 6;  // an idle connection keeps up to 60 KiB
+    lower_to(options.max_connections, kConnectionsPerMebibyte * (options.memory_budget >> 20U));
+  }
 }
 
 void limit_responses(std::uint64_t budget, const MemoryShares& shares, ServeOptions& options) {

@@ -56,6 +56,7 @@ TEST(MemoryShares, ALargeBudgetLowersNoLimit) {
   const ServeOptions options = options_with_budget({"--memory-budget=8GiB"});
   const ServeOptions defaults;
   EXPECT_EQ(options.max_answer_bytes, defaults.max_answer_bytes);
+  EXPECT_EQ(options.max_connections, defaults.max_connections);
   EXPECT_EQ(options.max_pending_bytes, defaults.max_pending_bytes);
   EXPECT_EQ(options.write_buffer_bytes, defaults.write_buffer_bytes);
   EXPECT_EQ(options.messages.large_memory, defaults.messages.large_memory);
@@ -68,12 +69,21 @@ TEST(MemoryShares, AFlagOverridesTheLimitThatFollowsFromTheBudget) {
   EXPECT_EQ(derived.max_answer_bytes, 256U << 20U);
   EXPECT_EQ(derived.max_json_answer_bytes, 32U << 20U);
   EXPECT_EQ(derived.watches.max_watches, 65'536U);
-  const ServeOptions given =
-      options_with_budget({"--memory-budget=512MiB", "--max-response-bytes=400000000",
-                           "--max-json-response-bytes=90000000", "--max-watches=2000000"});
+  EXPECT_EQ(derived.max_connections, 3072U);
+  const ServeOptions given = options_with_budget(
+      {"--memory-budget=512MiB", "--max-response-bytes=400000000",
+       "--max-json-response-bytes=90000000", "--max-watches=2000000", "--max-connections=30000"});
+  EXPECT_EQ(given.max_connections, 30'000U);
   EXPECT_EQ(given.max_answer_bytes, 400'000'000U);
   EXPECT_EQ(given.max_json_answer_bytes, 90'000'000U);
   EXPECT_EQ(given.watches.max_watches, 2'000'000U);
+}
+
+TEST(MemoryShares, WritesWithAPermitFitIntoHalfOfTheWriteQueueWithEveryBudget) {
+  for (const char* budget : {"128MiB", "512MiB", "4GiB", "64GiB"}) {
+    const ServeOptions options = options_with_budget({"--memory-budget", budget});
+    EXPECT_EQ(options.messages.request_memory, options.max_write_bytes / 2) << budget;
+  }
 }
 
 TEST(MemoryShares, TheLargestRequestFitsIntoTheSmallestBudget) {

@@ -121,7 +121,7 @@ ReplyChannel::Progress ReplyChannel::check_progress() {
   const bool is_stalled =
       (is_frozen && (holds_much() || is_awaited)) || (permit && permit->is_too_slow(sent));
   if (is_awaited) {
-    memory->report_slow_client(owner.client, client_name_, *permit);
+    memory->report_slow_client(owner.address, client_name_, *permit);
   }
   return is_stalled ? Progress::kStalled : Progress::kReading;
 }
@@ -171,6 +171,12 @@ void Reply::wait_for_room(ResumeCallback resume, bool holds_view) const {
 }
 
 bool Reply::try_reserve(std::size_t bytes, Permit& permit) const {
+  // A list that keeps growing a little must not lose its permit every time. A permit for most of
+  // the large memory covers any size, because there can't be a second one.
+  const bool has_outgrown_permit = permit && bytes > permit->bytes() + permit->bytes() / 8;
+  if (has_outgrown_permit && permit->bytes() <= memory().limits().large_memory / 2) {
+    permit = nullptr;
+  }
   if (permit) {
     permit->resize(bytes);
   } else if (memory().needs_permit(bytes)) {

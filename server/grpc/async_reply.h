@@ -114,7 +114,6 @@ class ReplyChannel : public std::enable_shared_from_this<ReplyChannel> {
   MemoryOwner owner;
   const MessageMemory* memory = nullptr;  // null if the channel does not lead to a call
   std::shared_ptr<SendBacklog> backlog;   // null if the connection serves one call at a time
-  bool copies_messages = false;           // the call converts its messages to JSON
   std::size_t max_message_bytes = kMaxMessage;
 
   // ---- Thread-safe
@@ -150,7 +149,7 @@ class ReplyChannel : public std::enable_shared_from_this<ReplyChannel> {
   // Judges the time since set_stall_timer() or the last check. While other connections wait for its
   // memory, a call must have sent a tenth of its permit. A call is also stalled if it has sent
   // nothing for the stall timeout, although it holds a large message, a view of the store, or
-  // memory for which its own client waits. The owner ends a stalled call.
+  // memory for which its own connection waits. The owner ends a stalled call.
   Progress check_progress();
   [[nodiscard]] Duration check_interval() const;
 
@@ -200,7 +199,7 @@ class ReplyMailbox {
 // Passes one part of an answer to its call. Requires: runs on the actor that owns the call.
 void deliver(ReplyTask task);
 
-// Adds the size of a request to the total of its client, until release() or the destruction.
+// Adds the size of a request to the total of its connection, until release() or the destruction.
 class PendingRequest {
  public:
   PendingRequest(std::shared_ptr<std::atomic<std::size_t>> total, std::size_t bytes)
@@ -216,7 +215,11 @@ class PendingRequest {
     permit = nullptr;
   }
 
-  Permit permit;  // of a large write
+  [[nodiscard]] std::size_t bytes() const { return bytes_; }
+
+  // ---- For writes
+  Permit permit;
+  bool needs_permit = false;  // the write must wait for a permit, because the write queue is busy
 
  private:
   const std::shared_ptr<std::atomic<std::size_t>> total_;
@@ -255,9 +258,7 @@ class Reply {
 
   // Returns whether the call is over, so that an answer is useless. It can become true at any time.
   [[nodiscard]] bool over() const { return channel_->over.load(std::memory_order_relaxed); }
-  [[nodiscard]] ClientId client() const { return channel_->owner.client; }
-  // Returns whether the call needs its own copy of each message, and so cannot share a permit.
-  [[nodiscard]] bool copies_messages() const { return channel_->copies_messages; }
+  [[nodiscard]] ConnectionId connection() const { return channel_->owner.connection; }
   // Returns the size of the largest response that the sender may build.
   [[nodiscard]] std::size_t max_message_bytes() const {
     return std::min(channel_->max_message_bytes, memory().max_response_bytes());
@@ -278,7 +279,8 @@ class Reply {
   void when_room_unless_stalled(ResumeCallback resume) const;
 
   // Returns whether a message of this size may be sent now, because it is small or has a permit.
-  // Sets `permit` if memory is free, and resizes a permit that the caller already has.
+  // Sets `permit` if memory is free. Resizes a permit that the caller already has, unless the
+  // message has outgrown it and needs a new one.
   [[nodiscard]] bool try_reserve(std::size_t bytes, Permit& permit) const;
   // Waits for the permit of a message. This can take minutes, so the caller should release
   // its view of the store, and read the data when it has the permit.

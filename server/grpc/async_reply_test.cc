@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <vector>
 
 #include "base/assert.h"
@@ -48,6 +49,19 @@ TEST(Reply, PartsSentAfterTheCallIsOverAreDropped) {
   EXPECT_TRUE(reply.over());
   deliver(std::move(mailbox->tasks[0]));
   EXPECT_EQ(reply.unsent_bytes(), 0U);
+}
+
+TEST(Reply, AResponseThatHasOutgrownItsPermitWaitsAgain) {
+  const auto mailbox = std::make_shared<Kept>();
+  const Reply reply{std::make_shared<ReplyChannel>(), mailbox};
+  MemoryQueue& queue = mailbox->memory().responses(80'000);
+  const std::size_t half = mailbox->memory().limits().ordinary_memory / 2;
+  Permit permit = queue.try_acquire({}, 80'000);
+  const std::array others{queue.try_acquire({1}, half), queue.try_acquire({2}, half - 80'000)};
+  EXPECT_TRUE(reply.try_reserve(90'000, permit));
+  EXPECT_EQ(permit->bytes(), 90'000U);
+  EXPECT_FALSE(reply.try_reserve(110'000, permit));
+  EXPECT_FALSE(permit);
 }
 
 TEST(Router, FindsMethodsAndPagesByTheirExactPaths) {

@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -56,6 +57,17 @@ class Call {
   virtual void finish(const Status& status) = 0;
   // Calls the function when the call ends, for whatever reason. The handler still exists then.
   virtual void on_end(std::function<void(Code)> callback) = 0;
+
+  // ---- For the limits of the client port
+
+  // Reports whether the caller is authenticated: OK, the error for the client, or nullopt while the
+  // member doesn't know yet. Only an authenticated caller gets memory for a large request. If this
+  // isn't called during Method::begin, the method needs no authentication.
+  virtual void set_authentication(const std::optional<Status>& /*status*/) {}
+  // Removes the current request from the write queue, because it has turned out to be a read. This
+  // affects only later results of reply(). Returns false and ends the call if too many reads are
+  // pending.
+  [[nodiscard]] virtual bool readmit_as_read() { return true; }
 };
 
 class Handler {

@@ -12,7 +12,7 @@ enum class CutOff : std::uint8_t {
   kTimeout,
   kSlowCall,
   kProtocol,
-  kNewConnections,
+  kUnauthenticatedMemory,
   kConnections,
   kMemory,
 };
@@ -27,7 +27,7 @@ inline constexpr std::array kCutOffs{
     CutOffText{"timeout", "it has not completed a handshake, a request or a ping in time"},
     CutOffText{"slow_call", "one of its calls has kept memory in use without enough progress"},
     CutOffText{"protocol", "it has sent invalid data, or too many pings or cancellations"},
-    CutOffText{"new_connections", "too many connections have not sent a request yet"},
+    CutOffText{"unauthenticated_memory", "unauthenticated connections use too much memory"},
     CutOffText{"connections", "the port is full; raise --max-connections or --memory-budget"},
     CutOffText{"memory", "it uses most of the memory for connections; raise --memory-budget"},
 };

@@ -4,26 +4,11 @@
 #include <vector>
 
 namespace quorate::rpc {
-namespace {
 
-// Each of the other clients gets this many turns before a slow client gets its next one.
-constexpr std::uint64_t kTurnsLostBySlowClient = 16;
-
-void add_cost(std::map<std::uint64_t, std::size_t>& costs, std::uint64_t id, std::size_t added) {
-  std::size_t& cost = costs[id];
-  cost += added;
-  if (cost == 0) {
-    costs.erase(id);
-  }
+GrantedMemory::~GrantedMemory() {
+  conversions_.clear();
+  resize(0);
 }
-
-bool exceeds(const std::map<std::uint64_t, std::size_t>& costs, std::uint64_t id,
-             std::size_t limit) {
-  const auto found = costs.find(id);
-  return found != costs.end() && found->second > limit;
-}
-
-}  // namespace
 
 void GrantedMemory::resize(std::size_t bytes) {
   {
@@ -33,17 +18,22 @@ void GrantedMemory::resize(std::size_t bytes) {
   queue_->grant_waiting();
 }
 
+Bytes GrantedMemory::json_of(const Bytes& message, const std::function<Bytes()>& convert) {
+  const auto [entry, is_new] = conversions_.try_emplace(message.text().data());
+  if (is_new) {
+    entry->second = {message, convert()};
+    resize(bytes() + entry->second.json.size());
+  }
+  return entry->second.json;
+}
+
 GrantedMemory::Demand GrantedMemory::demand() const {
   const MutexLock lock{queue_->mutex_};
-  const auto own = queue_->clients_.find(owner_.client);
-  const bool has_own_waiters = own != queue_->clients_.end();
-  const bool waits_alone = has_own_waiters && queue_->clients_.size() == 1 &&
-                           own->second.connections.size() == 1 &&
-                           own->second.connections.front().id == owner_.connection;
-  if (queue_->is_exhausted_ && !waits_alone) {
+  const std::size_t own = queue_->connections_.count(owner_.connection);
+  if (queue_->is_exhausted_ && queue_->connections_.size() > own) {
     return Demand::kOthers;
   }
-  return has_own_waiters ? Demand::kOwnClient : Demand::kNobody;
+  return own > 0 ? Demand::kOwnConnection : Demand::kNobody;
 }
 
 // ---- Sizes
@@ -57,8 +47,13 @@ std::size_t MemoryQueue::cost_of(std::size_t bytes) const {
 bool MemoryQueue::fits(std::size_t bytes) const { return granted_ + cost_of(bytes) <= capacity_; }
 
 bool MemoryQueue::has_too_much(MemoryOwner owner) const {
-  return exceeds(client_costs_, owner.client, cost_of(SIZE_MAX)) ||
-         (owner.connection != 0 && exceeds(connection_costs_, owner.connection, capacity_ / 2));
+  const auto cost = costs_.find(owner.connection);
+  return cost != costs_.end() && cost->second > capacity_ / 2;
+}
+
+std::size_t MemoryQueue::granted() const {
+  const MutexLock lock{mutex_};
+  return granted_;
 }
 
 void MemoryQueue::set_size(GrantedMemory& permit, std::size_t bytes) {
@@ -66,8 +61,11 @@ void MemoryQueue::set_size(GrantedMemory& permit, std::size_t bytes) {
   const std::size_t added = cost_of(bytes) - cost_of(before);  // wraps around if it shrinks
   granted_ += added;
   overtaken_ += permit.has_overtaken_ ? added : 0;
-  add_cost(client_costs_, permit.owner_.client, added);
-  add_cost(connection_costs_, permit.owner_.connection, added);
+  std::size_t& cost = costs_[permit.owner_.connection];
+  cost += added;
+  if (cost == 0) {
+    costs_.erase(permit.owner_.connection);
+  }
 }
 
 Permit MemoryQueue::new_permit(MemoryOwner owner, std::size_t bytes, bool has_overtaken) {
@@ -88,14 +86,11 @@ MemoryQueue::Withdraw MemoryQueue::acquire(MemoryOwner owner, std::size_t bytes,
                                            OnGranted on_granted) {
   MutexLock lock{mutex_};
   const WaiterNumber number = ++last_number_;
-  Connections& connections =
-      clients_.try_emplace(owner.client, ClientQueue{last_turn_ + 1}).first->second.connections;
-  auto queue = std::ranges::find(connections, owner.connection, &ConnectionQueue::id);
-  if (queue == connections.end()) {
-    queue = connections.insert(queue, {owner.connection});
-  }
-  queue->waiters[number] = {bytes, std::move(on_granted)};
-  queue->by_size.emplace(bytes, number);
+  ConnectionQueue& queue =
+      connections_.try_emplace(owner.connection, ConnectionQueue{owner, clock_ + cost_of(bytes)})
+          .first->second;
+  queue.waiters[number] = {bytes, std::move(on_granted)};
+  queue.by_size.emplace(bytes, number);
   ++waiting_;
   lock.unlock();
   grant_waiting();
@@ -106,93 +101,75 @@ void MemoryQueue::withdraw(MemoryOwner owner, WaiterNumber number) {
   Waiter withdrawn;  // is destroyed without the lock
   {
     const MutexLock lock{mutex_};
-    const auto client = clients_.find(owner.client);
-    if (client == clients_.end()) {
+    const auto connection = connections_.find(owner.connection);
+    if (connection == connections_.end() || !connection->second.waiters.contains(number)) {
       return;
     }
-    Connections& connections = client->second.connections;
-    const auto queue = std::ranges::find(connections, owner.connection, &ConnectionQueue::id);
-    if (queue == connections.end() || !queue->waiters.contains(number)) {
-      return;
-    }
-    withdrawn = remove({client, queue, number});
+    withdrawn = remove({connection, number});
   }
   grant_waiting();
 }
 
-void MemoryQueue::postpone(ClientId client) {
+void MemoryQueue::postpone(AddressHash address) {
   {
     const MutexLock lock{mutex_};
-    if (const auto queue = clients_.find(client); queue != clients_.end()) {
-      queue->second.turn = last_turn_ + 1 + kTurnsLostBySlowClient;
+    for (auto& [id, queue] : connections_) {
+      if (queue.owner.address == address) {
+        queue.turn = clock_ + capacity_;
+      }
     }
   }
   grant_waiting();
 }
 
 MemoryQueue::Waiter MemoryQueue::remove(const Position& position) {
-  ConnectionQueue& queue = *position.connection;
+  ConnectionQueue& queue = position.connection->second;
   Waiter waiter = std::move(queue.waiters.extract(position.number).mapped());
   queue.by_size.erase({waiter.bytes, position.number});
-  Connections& connections = position.client->second.connections;
   if (queue.waiters.empty()) {
-    connections.erase(position.connection);
-  }
-  if (connections.empty()) {
-    clients_.erase(position.client);
+    connections_.erase(position.connection);
   }
   --waiting_;
   return waiter;
 }
 
-// Overtaking costs no turn. Otherwise, a client's small messages would starve its large one.
+// Overtaking costs no turn. Otherwise, a connection's small messages would starve its large one.
 MemoryQueue::Grant MemoryQueue::grant(const Position& position, bool has_overtaken) {
-  ClientQueue& client = position.client->second;
-  if (has_overtaken) {
-    client.last_overtake = ++overtakes_;
-  } else {
-    last_turn_ = client.turn++;
-    client.connections.splice(client.connections.end(), client.connections, position.connection);
-  }
-  const MemoryOwner owner{position.client->first, position.connection->id};
+  ConnectionQueue& queue = position.connection->second;
+  const MemoryOwner owner = queue.owner;
+  const bool has_more = queue.waiters.size() > 1;
+  clock_ += cost_of(queue.waiters.at(position.number).bytes) / connections_.size() + 1;
   Waiter waiter = remove(position);
+  if (has_more && !has_overtaken) {
+    queue.turn = std::max(queue.turn, clock_) + cost_of(queue.waiters.begin()->second.bytes);
+  }
   return {std::move(waiter.on_granted), new_permit(owner, waiter.bytes, has_overtaken)};
 }
 
-// Returns the waiter whose turn it is.
+// Returns the waiter whose turn it is. Of two with the same turn, the older one goes first.
 std::optional<MemoryQueue::Position> MemoryQueue::find_next() {
   std::optional<Position> next;
-  for (auto client = clients_.begin(); client != clients_.end(); ++client) {
-    const std::uint64_t turn = client->second.turn;
-    if ((next && next->client->second.turn < turn) || has_too_much({client->first})) {
-      continue;
-    }
-    Connections& connections = client->second.connections;
-    auto queue = connections.begin();
-    while (queue != connections.end() && has_too_much({client->first, queue->id})) {
-      ++queue;
-    }
-    if (queue != connections.end() && (!next || turn < next->client->second.turn ||
-                                       queue->waiters.begin()->first < next->number)) {
-      next = {client, queue, queue->waiters.begin()->first};
+  for (auto each = connections_.begin(); each != connections_.end(); ++each) {
+    const ConnectionQueue& queue = each->second;
+    const WaiterNumber first = queue.waiters.begin()->first;
+    const bool is_earlier = !next || std::pair{queue.turn, first} <
+                                         std::pair{next->connection->second.turn, next->number};
+    if (is_earlier && !has_too_much(queue.owner)) {
+      next = {each, first};
     }
   }
   return next;
 }
 
+// Returns the oldest waiter that is the smallest of its connection and may overtake.
 std::optional<MemoryQueue::Position> MemoryQueue::find_overtaker(std::size_t blocked_bytes) {
   std::optional<Position> chosen;
-  for (auto client = clients_.begin(); client != clients_.end(); ++client) {
-    Connections& connections = client->second.connections;
-    for (auto queue = connections.begin(); queue != connections.end(); ++queue) {
-      if (chosen && chosen->client->second.last_overtake <= client->second.last_overtake) {
-        break;
-      }
-      const auto [bytes, number] = *queue->by_size.begin();
-      if (fits(bytes) && overtaken_ + cost_of(bytes) + cost_of(blocked_bytes) <= capacity_ &&
-          !has_too_much({client->first, queue->id})) {
-        chosen = {client, queue, number};
-      }
+  for (auto each = connections_.begin(); each != connections_.end(); ++each) {
+    const auto [bytes, number] = *each->second.by_size.begin();
+    if ((!chosen || number < chosen->number) && fits(bytes) &&
+        overtaken_ + cost_of(bytes) + cost_of(blocked_bytes) <= capacity_ &&
+        !has_too_much(each->second.owner)) {
+      chosen = {each, number};
     }
   }
   return chosen;
@@ -204,7 +181,7 @@ void MemoryQueue::grant_waiting() {
   MutexLock lock{mutex_};
   is_exhausted_ = false;
   while (std::optional<Position> next = find_next()) {
-    const std::size_t bytes = next->connection->waiters.begin()->second.bytes;
+    const std::size_t bytes = next->connection->second.waiters.begin()->second.bytes;
     const bool is_blocked = !fits(bytes);
     next = is_blocked ? find_overtaker(bytes) : next;
     if (!next) {

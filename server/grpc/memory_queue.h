@@ -3,18 +3,16 @@
 // A call gets a permit before it builds or receives a message. The permit travels with the buffer,
 // and its memory returns when the last copy of the permit is destroyed.
 //
-// The clients take turns, and so do the connections of a client. The messages of a connection keep
-// their order. If the next message does not fit, smaller ones may overtake it, but only into memory
-// that it will not need. So it waits only for the permits that were granted before its turn. A
-// client that holds more than three quarters of the memory gets no further permit, and neither does
-// a connection with more than half of it. So the rest remains for the others.
+// Connections take turns so that each gets about the same number of bytes, and the messages of one
+// connection keep their order. If the next message doesn't fit, smaller ones may overtake it, but
+// only into memory that it won't need. A connection that holds more than half of the memory gets no
+// further permit, so one frozen connection can't block the others.
 #pragma once
 
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -22,32 +20,32 @@
 #include <utility>
 
 #include "env/mutex.h"
+#include "quorate/raft/bytes.h"
 
 namespace quorate::rpc {
 
 class MemoryQueue;
 
-// The numbers of a client of the port, and of one of its connections (server/http/fair_shares.h).
-using ClientId = std::uint64_t;
 using ConnectionId = std::uint64_t;
+using AddressHash = std::uint64_t;  // of a client's IP address
 
 struct MemoryOwner {
-  ClientId client = 0;
-  ConnectionId connection = 0;  // 0: only the limit of the client applies
+  ConnectionId connection = 0;
+  AddressHash address = 0;  // affects only the order, see MemoryQueue::postpone()
 };
 
 // The memory of one message. The destructor returns it. Thread-safe.
 class GrantedMemory {
  public:
-  ~GrantedMemory() { resize(0); }
+  ~GrantedMemory();
   GrantedMemory(const GrantedMemory&) = delete;
   GrantedMemory& operator=(const GrantedMemory&) = delete;
 
   [[nodiscard]] std::size_t bytes() const { return bytes_.load(); }
   // Records the real size of the message. It never waits, even if the message has grown.
   void resize(std::size_t bytes);
-  // Who waits for this memory. kOwnClient waits only for the share of the client or connection.
-  enum class Demand : std::uint8_t { kNobody, kOwnClient, kOthers };
+  // Who is waiting for this memory.
+  enum class Demand : std::uint8_t { kNobody, kOwnConnection, kOthers };
   [[nodiscard]] Demand demand() const;
   // Returns whether a client that has moved so many bytes since the last check keeps others waiting
   // for too long.
@@ -55,9 +53,18 @@ class GrantedMemory {
     return moved_bytes <= bytes() / 10 && demand() == Demand::kOthers;
   }
   [[nodiscard]] MemoryQueue& queue() const { return *queue_; }
+  // Returns the JSON form of a message that has this permit, and adds its size to the permit. Calls
+  // `convert` only once, however many calls share the message. Requires: all calls come from one
+  // thread.
+  Bytes json_of(const Bytes& message, const std::function<Bytes()>& convert);
 
  private:
   friend class MemoryQueue;
+  struct Conversion {
+    Bytes message;  // keeps the key of `conversions_` from being reused
+    Bytes json;
+  };
+
   GrantedMemory(std::shared_ptr<MemoryQueue> queue, MemoryOwner owner, bool has_overtaken)
       : queue_(std::move(queue)), owner_(owner), has_overtaken_(has_overtaken) {}
 
@@ -65,6 +72,7 @@ class GrantedMemory {
   const MemoryOwner owner_;
   const bool has_overtaken_;
   std::atomic<std::size_t> bytes_{0};
+  std::map<const char*, Conversion> conversions_;  // by the address of the message
 };
 
 // Null for a small message. Messages that share their bytes also share a permit.
@@ -85,8 +93,11 @@ class MemoryQueue : public std::enable_shared_from_this<MemoryQueue> {
   Withdraw acquire(MemoryOwner owner, std::size_t bytes, OnGranted on_granted);
   // Returns the number of messages that wait.
   [[nodiscard]] std::size_t waiting() const { return waiting_.load(); }
-  // Lets the waiters of a slow client lose their next turns.
-  void postpone(ClientId client);
+  // Returns the size of all permits. Each counts with at most three quarters of the capacity.
+  [[nodiscard]] std::size_t granted() const;
+  // Moves the waiters at the address of a slow call to the end of the queue. The whole host may be
+  // frozen, and each of its connections would otherwise hold up the others for another timeout.
+  void postpone(AddressHash address);
 
  private:
   friend class GrantedMemory;
@@ -97,23 +108,16 @@ class MemoryQueue : public std::enable_shared_from_this<MemoryQueue> {
     OnGranted on_granted;
   };
   struct ConnectionQueue {
-    ConnectionId id = 0;
+    MemoryOwner owner;
+    std::uint64_t turn = 0;  // the value of `clock_` at which its first message is due
     std::map<WaiterNumber, Waiter> waiters = {};
     std::set<std::pair<std::size_t, WaiterNumber>> by_size = {};
   };
-  using Connections = std::list<ConnectionQueue>;
-  struct ClientQueue {
-    std::uint64_t turn = 0;           // the client with the lowest number is next
-    std::uint64_t last_overtake = 0;  // the same for the smaller messages that overtake
-    Connections connections = {};     // the first one is next
-  };
-  using Clients = std::map<ClientId, ClientQueue>;
+  using Connections = std::map<ConnectionId, ConnectionQueue>;
   struct Position {
-    Clients::iterator client;
     Connections::iterator connection;
     WaiterNumber number = 0;
   };
-  using Costs = std::map<std::uint64_t, std::size_t>;  // by client or by connection
   struct Grant {
     OnGranted on_granted;
     Permit permit;
@@ -135,17 +139,17 @@ class MemoryQueue : public std::enable_shared_from_this<MemoryQueue> {
   const std::size_t capacity_;
   std::atomic<std::size_t> waiting_{0};
   mutable Mutex mutex_;
-  // The costs of all permits, and of those that have overtaken.
+  // The costs of all permits, of the permits that have overtaken, and of each connection's permits.
   std::size_t granted_ QUORATE_GUARDED_BY(mutex_) = 0;
   std::size_t overtaken_ QUORATE_GUARDED_BY(mutex_) = 0;
-  Costs client_costs_ QUORATE_GUARDED_BY(mutex_);
-  Costs connection_costs_ QUORATE_GUARDED_BY(mutex_);
-  Clients clients_ QUORATE_GUARDED_BY(mutex_);  // only those with waiters
-  // The next message does not fit. Otherwise, each waiter waits for the permits of its own client.
+  std::map<ConnectionId, std::size_t> costs_ QUORATE_GUARDED_BY(mutex_);
+  Connections connections_ QUORATE_GUARDED_BY(mutex_);  // only those with waiters
+  // The next message doesn't fit. Otherwise, each waiter waits for its own connection's permits.
   bool is_exhausted_ QUORATE_GUARDED_BY(mutex_) = false;
   WaiterNumber last_number_ QUORATE_GUARDED_BY(mutex_) = 0;
-  std::uint64_t last_turn_ QUORATE_GUARDED_BY(mutex_) = 0;
-  std::uint64_t overtakes_ QUORATE_GUARDED_BY(mutex_) = 0;
+  // The virtual time of fair queueing: the bytes that a connection would have received by now if
+  // every grant had been divided evenly among the waiting connections.
+  std::uint64_t clock_ QUORATE_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace quorate::rpc

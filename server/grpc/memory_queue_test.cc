@@ -13,7 +13,9 @@ namespace {
 using testing::ElementsAre;
 using testing::IsEmpty;
 
-ClientId client_of(const std::string& name) { return static_cast<ClientId>(name.front()); }
+ConnectionId connection_of(const std::string& name) {
+  return static_cast<ConnectionId>(name.front());
+}
 
 class MemoryQueueTest : public ::testing::Test {
  protected:
@@ -21,10 +23,10 @@ class MemoryQueueTest : public ::testing::Test {
     huge.reset();
     receive_all();
   }
-  // Queues a message of the client that the first letter of its name stands for.
+  // Queues a message. The first letter of its name stands for the connection.
   MemoryQueue::Withdraw wait(const std::string& name, std::size_t bytes = 1000,
-                             ConnectionId connection = 0) {
-    return memory->acquire({client_of(name), connection}, bytes, [this, name](Permit permit) {
+                             AddressHash address = 0) {
+    return memory->acquire({connection_of(name), address}, bytes, [this, name](Permit permit) {
       granted.push_back(name);
       permits[name] = std::move(permit);
     });
@@ -44,8 +46,8 @@ class MemoryQueueTest : public ::testing::Test {
 
 TEST_F(MemoryQueueTest, AQuarterRemainsForSmallerResponses) {
   ASSERT_TRUE(huge);
-  EXPECT_FALSE(memory->try_acquire({}, 251));
-  EXPECT_TRUE(memory->try_acquire({}, 250));
+  EXPECT_FALSE(memory->try_acquire({1}, 251));
+  EXPECT_TRUE(memory->try_acquire({1}, 250));
 }
 
 TEST_F(MemoryQueueTest, AResponseThatFitsOvertakesOnesThatDoNot) {
@@ -59,30 +61,70 @@ TEST_F(MemoryQueueTest, AResponseThatFitsOvertakesOnesThatDoNot) {
 TEST_F(MemoryQueueTest, SmallResponsesDoNotStarveALargeOne) {
   huge->resize(500);
   wait("a0");
-  for (const char* name : {"a1", "b1", "a2", "b2", "a3", "b3"}) {
+  for (const char* name : {"a1", "a2", "a3", "a4", "a5", "a6"}) {
     wait(name, 100);
   }
-  EXPECT_THAT(granted, ElementsAre("a1", "b1"));
+  EXPECT_THAT(granted, ElementsAre("a1", "a2"));
   receive("a1");
   huge.reset();
-  EXPECT_THAT(granted, ElementsAre("a1", "b1", testing::_, "a0"));
+  EXPECT_THAT(granted, ElementsAre("a1", "a2", "a3", "a0"));
 }
 
-TEST_F(MemoryQueueTest, OneClientCannotTakeAllOfTheMemory) {
+TEST_F(MemoryQueueTest, AFrozenConnectionLeavesRoomForTheOthers) {
   huge.reset();
   for (int i = 0; i < 10; ++i) {
     wait("a" + std::to_string(i), 100);
   }
-  EXPECT_EQ(granted.size(), 8U);
-  EXPECT_EQ(permits.at("a0")->demand(), GrantedMemory::Demand::kOwnClient);
-  EXPECT_EQ(memory->try_acquire({client_of("b")}, 100)->demand(), GrantedMemory::Demand::kNobody);
-  wait("b1", 200);
+  EXPECT_EQ(granted.size(), 6U);
+  EXPECT_EQ(memory->granted(), 600U);
+  EXPECT_EQ(permits.at("a0")->demand(), GrantedMemory::Demand::kOwnConnection);
+  EXPECT_EQ(memory->try_acquire({connection_of("b")}, 100)->demand(),
+            GrantedMemory::Demand::kNobody);
+  wait("b1", 400);
   EXPECT_EQ(granted.back(), "b1");
   receive("a0");
-  EXPECT_EQ(granted.back(), "a8");
+  EXPECT_EQ(granted.back(), "a6");
 }
 
-TEST_F(MemoryQueueTest, TheClientsTakeTurns) {
+TEST_F(MemoryQueueTest, OneAddressMayUseAllOfTheMemoryButMustThenKeepTheMinimumRate) {
+  huge.reset();
+  for (const char* name : {"a1", "b1", "c1", "d1"}) {
+    wait(name, 250);
+  }
+  EXPECT_EQ(memory->granted(), 1000U);
+  EXPECT_FALSE(permits.at("a1")->is_too_slow(1));
+  wait("e1", 250);
+  EXPECT_TRUE(permits.at("a1")->is_too_slow(1));
+}
+
+TEST_F(MemoryQueueTest, ASteadyStreamOfSmallerMessagesDoesNotStarveALargeOne) {
+  wait("a1");
+  wait("b0", 400);
+  wait("c0", 400);
+  huge.reset();
+  for (int i = 1; i < 20 && !permits.contains("a1"); ++i) {
+    const std::string oldest = permits.begin()->first;
+    wait(oldest.substr(0, 1) + std::to_string(i), 400);
+    receive(oldest);
+  }
+  EXPECT_TRUE(permits.contains("a1"));
+}
+
+TEST_F(MemoryQueueTest, CallsThatShareAMessageShareItsJson) {
+  huge->resize(100);
+  const Bytes message = Bytes::copy_of(std::string(100, 'm'));
+  int conversions = 0;
+  const auto convert = [&conversions] {
+    ++conversions;
+    return Bytes::copy_of(std::string(150, 'j'));
+  };
+  huge->json_of(message, convert);
+  EXPECT_EQ(huge->json_of(message, convert).size(), 150U);
+  EXPECT_EQ(conversions, 1);
+  EXPECT_EQ(memory->granted(), 250U);
+}
+
+TEST_F(MemoryQueueTest, TheConnectionsTakeTurns) {
   for (const char* name : {"a1", "a2", "a3", "b1", "b2"}) {
     wait(name);
   }
@@ -91,24 +133,25 @@ TEST_F(MemoryQueueTest, TheClientsTakeTurns) {
   EXPECT_THAT(granted, ElementsAre("a1", "b1", "a2", "b2", "a3"));
 }
 
-TEST_F(MemoryQueueTest, TheClientsAlsoTakeTurnsInOvertaking) {
-  wait("c1");
-  for (const char* name : {"a1", "a2", "a3", "b1"}) {
-    wait(name, 200);
+TEST_F(MemoryQueueTest, MessagesOvertakeInTheOrderOfTheirArrival) {
+  wait("c1", 260);
+  for (const char* name : {"b1", "a1", "b2"}) {
+    wait(name, 250);
   }
-  receive("a1");
-  receive(granted.back());
-  EXPECT_THAT(granted, testing::Contains("b1"));
+  receive("b1");
+  EXPECT_THAT(granted, ElementsAre("b1", "a1"));
 }
 
-TEST_F(MemoryQueueTest, ASlowClientLetsTheOthersGoFirst) {
-  for (const char* name : {"a1", "a2", "b1", "b2", "b3"}) {
-    wait(name);
+TEST_F(MemoryQueueTest, TheConnectionsOfASlowHostLetTheOthersGoFirst) {
+  constexpr AddressHash kSlowHost = 7;
+  for (const char* name : {"a1", "b1", "c1"}) {
+    wait(name, 1000, kSlowHost);
   }
-  memory->postpone(client_of("a"));
+  wait("d1");
+  memory->postpone(kSlowHost);
   huge.reset();
   receive_all();
-  EXPECT_THAT(granted, ElementsAre("b1", "b2", "b3", "a1", "a2"));
+  EXPECT_THAT(granted, ElementsAre("d1", "a1", "b1", "c1"));
 }
 
 TEST_F(MemoryQueueTest, AResponseThatTurnsOutSmallerReturnsTheRest) {
@@ -126,31 +169,12 @@ TEST_F(MemoryQueueTest, AWaiterThatHasLeftNeitherCountsNorGetsAPermit) {
 
 TEST_F(MemoryQueueTest, AConnectionNeedsNoMinimumRateForItsOwnQueue) {
   huge.reset();
-  wait("a1", 400, 1);
-  wait("a2", 700, 1);
+  wait("a1", 400);
+  wait("a2", 700);
   EXPECT_FALSE(permits.at("a1")->is_too_slow(1));
-  wait("a3", 700, 2);
+  wait("b1", 700);
   EXPECT_TRUE(permits.at("a1")->is_too_slow(40));
   EXPECT_FALSE(permits.at("a1")->is_too_slow(41));
-}
-
-TEST_F(MemoryQueueTest, TheConnectionsOfAClientTakeTurns) {
-  for (const char* name : {"a1", "a2", "a3"}) {
-    wait(name, 1000, 1);
-  }
-  wait("a4", 1000, 2);
-  huge.reset();
-  receive_all();
-  EXPECT_THAT(granted, ElementsAre("a1", "a4", "a2", "a3"));
-}
-
-TEST_F(MemoryQueueTest, AFrozenConnectionLeavesRoomForAnotherOneOfItsClient) {
-  huge.reset();
-  for (int i = 0; i < 10; ++i) {
-    wait("a" + std::to_string(i), 100, 1);
-  }
-  EXPECT_EQ(granted.size(), 6U);
-  EXPECT_TRUE(memory->try_acquire({client_of("a"), 2}, 100));
 }
 
 }  // namespace

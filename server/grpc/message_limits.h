@@ -15,12 +15,12 @@ struct MessageLimits {
   // less time than large ones, because most calls may have to wait for their memory.
   [[nodiscard]] Duration short_timeout() const { return stall_timeout / 6; }
 
-  // A response above the first size needs a permit (message_memory.h). Above the second, it is
-  // large.
+  // A message above the first size needs a permit (message_memory.h). A response above the second
+  // size is large.
   std::size_t small_bytes = std::size_t{16} << 10U;
   std::size_t ordinary_bytes = std::size_t{4} << 20U;
   // The memory of all permits of a kind. A single one may exceed it.
-  std::size_t request_memory = std::size_t{128} << 20U;
+  std::size_t request_memory = std::size_t{32} << 20U;
   std::size_t ordinary_memory = std::size_t{256} << 20U;
   std::size_t large_memory = std::size_t{512} << 20U;
   // One response and the index of the store must fit into this size together.

@@ -38,6 +38,9 @@ class MessageMemory {
   [[nodiscard]] MemoryQueue& responses(std::size_t bytes) const {
     return is_large(bytes) ? *large_ : *ordinary_;
   }
+  [[nodiscard]] std::size_t granted_to_responses() const {
+    return ordinary_->granted() + large_->granted();
+  }
   [[nodiscard]] std::size_t waiting_responses() const {
     return ordinary_->waiting() + large_->waiting();
   }
@@ -59,12 +62,12 @@ class MessageMemory {
   }
 
   // Reports that a client has kept this permit for a long time, while others were waiting.
-  void report_slow_client(ClientId client, const std::string& name,
+  void report_slow_client(AddressHash address, const std::string& name,
                           const GrantedMemory& permit) const {
     if (on_slow_client_) {
       on_slow_client_(name, permit.bytes(), permit.queue().waiting());
     }
-    permit.queue().postpone(client);
+    permit.queue().postpone(address);
   }
 
  private:

@@ -11,6 +11,7 @@
 
 #include "server/grpc/call.h"
 #include "server/grpc/cut_off.h"
+#include "server/grpc/port_usage.h"
 
 namespace quorate::rpc {
 
@@ -23,7 +24,6 @@ class Router {
   // Adds a page for GET requests with exactly this path.
   void add_page(std::string path, PageHandler handler);
 
-  // Sets the memory that the responses of all methods share.
   // The port reports the clients that it cuts off. Thread-safe. Requires: the observer is set
   // before the port opens.
   using OnCutOff = std::function<void(const std::string& client, CutOff why)>;
@@ -32,6 +32,12 @@ class Router {
   [[nodiscard]] std::uint64_t cut_offs(CutOff why) const {
     return cut_offs_->at(static_cast<std::size_t>(why));
   }
+  // The port reports that it is full, at most once a minute. The same requirement applies.
+  using OnFullPort = std::function<void(const FullPort&)>;
+  void observe_full_port(OnFullPort observer) { on_full_port_ = std::move(observer); }
+  void report_full_port(const FullPort& port) const { on_full_port_(port); }
+  [[nodiscard]] PortUsage& port_usage() const { return *port_usage_; }
+  // Sets the memory that the messages of all methods share.
   void set_message_memory(std::shared_ptr<MessageMemory> memory) { memory_ = std::move(memory); }
   [[nodiscard]] const std::shared_ptr<MessageMemory>& message_memory() const { return memory_; }
 
@@ -49,6 +55,8 @@ class Router {
   using CutOffCounts = std::array<MethodCounts::AtomicCount, kCutOffs.size()>;
   std::shared_ptr<CutOffCounts> cut_offs_ = std::make_shared<CutOffCounts>();
   OnCutOff on_cut_off_;
+  OnFullPort on_full_port_ = [](const FullPort& /*port*/) {};
+  std::shared_ptr<PortUsage> port_usage_ = std::make_shared<PortUsage>();
   std::shared_ptr<MessageMemory> memory_ = std::make_shared<MessageMemory>();
 };
 

@@ -5,28 +5,35 @@
 namespace quorate::http {
 namespace {
 
-// New input is appended to a smaller piece, so that tiny packets need little memory.
-constexpr std::size_t kMinInputPiece = 4096;
+// The number of received bytes that a connection processes in one turn. New input is appended to a
+// piece below this size, so that tiny packets need little memory.
+constexpr std::size_t kBytesPerTurn = 4096;
 
 }  // namespace
 
 BufferedStream::BufferedStream(std::unique_ptr<env::Stream> socket, const FairShares& shares,
-                               std::function<void()> on_input)
-    : socket_(std::move(socket)), shares_(shares), on_input_(std::move(on_input)) {
+                               const MeteredConnection& connection, OnInput on_input)
+    : socket_(std::move(socket)),
+      shares_(shares),
+      connection_(connection),
+      on_input_(std::move(on_input)) {
   socket_->listen(*this);
+}
+
+std::size_t BufferedStream::receive_limit() const {
+  return may_read_ahead() ? SIZE_MAX : kBytesPerTurn;
 }
 
 // Pauses the socket only if the input needs several turns. Most input is delivered before the
 // next read, and a pause costs two system calls.
 void BufferedStream::received(std::string_view bytes) {
-  set_paused((buffered() > 0 || bytes.size() > kMinInputPiece) &&
-             !shares_.may_read_ahead(buffered()));
-  if (input_.empty() || input_.back().bytes.size() >= kMinInputPiece) {
+  set_paused((buffered() > 0 || bytes.size() > kBytesPerTurn) && !may_read_ahead());
+  if (input_.empty() || input_.back().bytes.size() >= kBytesPerTurn) {
     input_.push_back({{}, shares_.accepted_writes()});
   }
   input_.back().bytes += bytes;
   buffered_ += bytes.size();
-  on_input_();
+  on_input_(/*has_grown=*/true);
 }
 
 bool BufferedStream::half_closed() {
@@ -37,11 +44,12 @@ bool BufferedStream::half_closed() {
   return true;
 }
 
-void BufferedStream::deliver(std::size_t limit) {
+void BufferedStream::deliver() {
   if (!can_deliver()) {
     return;
   }
-  const std::string_view part = std::string_view{input_.front().bytes}.substr(delivered_, limit);
+  const std::string_view part =
+      std::string_view{input_.front().bytes}.substr(delivered_, kBytesPerTurn);
   delivered_ += part.size();
   buffered_ -= part.size();
   is_delivering_ = true;
@@ -50,7 +58,7 @@ void BufferedStream::deliver(std::size_t limit) {
   if (delivered_ == input_.front().bytes.size()) {
     input_.pop_front();
     delivered_ = 0;
-    if (buffered() == 0 || shares_.may_read_ahead(buffered())) {
+    if (buffered() == 0 || may_read_ahead()) {
       set_paused(false);
     }
   }
@@ -63,8 +71,8 @@ std::uint64_t BufferedStream::arrival() const {
 void BufferedStream::want(bool more) {
   const bool was_wanted = std::exchange(is_wanted_, more);
   socket_->want(is_wanted_ && !is_paused_);
-  if (!was_wanted && can_deliver()) {
-    on_input_();
+  if (!was_wanted && is_wanted_) {
+    on_input_(/*has_grown=*/false);
   }
 }
 

@@ -1,6 +1,8 @@
-// BufferedStream: keeps the input of a socket until it is the turn of its client (fair_shares.h).
-// It lies below TLS, so that the decryption also happens in this turn. It reads ahead, because
-// the server can only measure a queue whose arrivals it sees (write_queue.h).
+// BufferedStream: keeps the input of a socket until its connection gets a turn (fair_shares.h). It
+// lies below TLS, so that decryption also happens during that turn.
+//
+// It reads ahead while memory permits, because the server can only measure a queue whose arrivals
+// it sees (write_queue.h). Otherwise, it reads one turn's input and leaves the rest in the kernel.
 #pragma once
 
 #include <cstddef>
@@ -19,15 +21,17 @@ namespace quorate::http {
 
 class BufferedStream final : public env::Stream, private env::StreamEvents {
  public:
-  // `on_input` is called whenever the buffer has grown, or the listener wants input again.
+  // `on_input` is called when the buffer has grown, and when the listener wants input again.
+  using OnInput = std::function<void(bool has_grown)>;
   BufferedStream(std::unique_ptr<env::Stream> socket, const FairShares& shares,
-                 std::function<void()> on_input);
+                 const MeteredConnection& connection, OnInput on_input);
 
   // Returns whether there is buffered input, and the listener wants it.
   [[nodiscard]] bool can_deliver() const { return is_wanted_ && buffered() > 0; }
-  // Passes at most `limit` buffered bytes to the listener. Requires: the listener does not destroy
-  // the stream during this call.
-  void deliver(std::size_t limit);
+  [[nodiscard]] bool is_wanted() const { return is_wanted_; }
+  // Passes the input of one turn to the listener. Requires: the listener does not destroy the
+  // stream during this call.
+  void deliver();
   [[nodiscard]] std::size_t buffered() const { return buffered_; }
   // Returns FairShares::accepted_writes() at the arrival of the bytes that deliver() is passing on.
   // Outside of deliver(), returns the current value.
@@ -47,15 +51,20 @@ class BufferedStream final : public env::Stream, private env::StreamEvents {
 
   void opened() override { events_->opened(); }
   void received(std::string_view bytes) override;
+  [[nodiscard]] std::size_t receive_limit() const override;
   void drained() override { events_->drained(); }
   bool half_closed() override;
   void closed(const Error& why) override { events_->closed(why); }
 
+  [[nodiscard]] bool may_read_ahead() const {
+    return shares_.may_read_ahead(connection_, buffered_);
+  }
   void set_paused(bool is_paused);
 
   const std::unique_ptr<env::Stream> socket_;
   const FairShares& shares_;
-  const std::function<void()> on_input_;
+  const MeteredConnection& connection_;
+  const OnInput on_input_;
   env::StreamEvents* events_ = nullptr;
   std::list<Piece> input_;
   std::size_t buffered_ = 0;

@@ -4,7 +4,6 @@
 #include <span>
 #include <utility>
 
-#include "env/handshake_memory.h"
 #include "server/http/http1_session.h"
 #include "server/http/http2_session.h"
 
@@ -16,32 +15,20 @@ constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 constexpr Duration kLingerTime = std::chrono::seconds{2};
 // How much longer a closing connection stays open while the client still reads the last output.
 constexpr Duration kReadingLingerTime = std::chrono::seconds{30};
-// The number of received bytes that a connection processes in one turn.
-constexpr std::size_t kBytesPerTurn = 4096;
-// The memory of a connection without its session, and that of its TLS after the handshake.
-constexpr std::size_t kSocketMemory = std::size_t{2} << 10U;
-constexpr std::size_t kTlsMemory = std::size_t{24} << 10U;
 // While memory is short, a socket gets no further output if it has this many unsent bytes.
-constexpr std::size_t kUnsentInShortage = std::size_t{16} << 10U;
+constexpr std::size_t kUnsentInShortage = std::size_t{4} << 10U;
 
 }  // namespace
 
 Connection::Connection(SessionContext& context, ConnectionOwner& owner, FairShares& shares,
                        std::unique_ptr<env::Stream> socket, const env::StreamLayer& layer)
-    : context_(context),
-      owner_(owner),
-      shares_(shares),
-      uses_tls_(layer.to_accepted != nullptr),
-      alarm_([this](Instant) { on_timeout(); }) {
-  auto input = std::make_unique<BufferedStream>(std::move(socket), shares, [this] { on_input(); });
+    : context_(context), owner_(owner), shares_(shares), alarm_([this](Instant) { on_timeout(); }) {
+  auto input = std::make_unique<BufferedStream>(std::move(socket), shares, *this,
+                                                [this](bool has_grown) { on_input(has_grown); });
   input_ = input.get();
   stream_ = layer.accept(std::move(input));
   stream_->listen(*this);
   context_.wheel.set(alarm_, context_.now() + context_.options.header_deadline);
-  shares_.add(*this, stream_->peer());
-  if (uses_tls_) {
-    shares_.begin_handshake(*this, context_.now());
-  }
 }
 
 Connection::~Connection() {
@@ -53,51 +40,49 @@ Connection::~Connection() {
 
 // ---- Input
 
-void Connection::on_input() {
+// Counts new input immediately, because a flood can delay the turn and the flush for a long time.
+// Without new input, the caller may be the session, which counting must not close under its feet.
+void Connection::on_input(bool has_grown) {
   shares_.request_turn(*this);
-  owner_.flush_later(*this);  // counts the memory, and makes the owner call FairShares::run()
+  owner_.flush_later(*this);  // makes the owner call FairShares::run()
+  if (has_grown) {
+    count_memory();
+  }
 }
 
-void Connection::take_turn() {
-  const std::size_t before = input_->buffered();
-  input_->deliver(kBytesPerTurn);
-  if (uses_tls_ && state_ == ConnectionState::kListening) {
-    handshake_bytes_ += before - input_->buffered();
-  }
+bool Connection::take_turn() {
+  input_->deliver();
+  // Before the protocol is known, only TLS stops the input, and only during a handshake step.
+  shares_.set_awaits_tls_thread(*this,
+                                state_ == ConnectionState::kListening && !input_->is_wanted());
   count_memory();
-  if (input_->can_deliver()) {
-    shares_.request_turn(*this);
-  }
+  return input_->can_deliver();
 }
 
 void Connection::received(std::string_view bytes) {
   if (state_ == ConnectionState::kListening) {
-    shares_.identify(*this, stream_->user());
+    if (!stream_->user().empty()) {
+      on_authenticated();
+    }
     detect_protocol(bytes);
   } else if (state_ == ConnectionState::kSpeaking) {
     session_->receive(bytes);
   }
 }
 
-rpc::RequestTicket Connection::admit_request(std::size_t bytes, rpc::OverloadClass overload) {
-  if (overload == rpc::OverloadClass::kLimited) {
-    return shares_.admit_write(*this, bytes, input_->arrival());
+rpc::RequestTicket Connection::admit_request(std::size_t bytes, RequestKind kind) {
+  if (kind == RequestKind::kOther) {
+    return shares_.admit_request(*this, bytes);
   }
-  return shares_.admit_request(*this, bytes);
+  return shares_.admit_write(*this,
+                             {bytes, input_->arrival(), kind == RequestKind::kWriteWithPermit});
 }
 
 void Connection::count_memory() {
-  ConnectionMemory memory{kSocketMemory, input_->buffered() + stream_->unsent()};
-  if (session_) {
-    memory.fixed += session_->fixed_memory() + (uses_tls_ ? kTlsMemory : 0);
-    memory.buffers += session_->memory();
-  } else if (handshake_bytes_ > 0) {
-    memory.buffers += env::handshake_memory(handshake_bytes_);
-  }
-  shares_.set_memory(*this, memory);
+  const std::size_t in_streams =
+      input_->buffered() + stream_->unsent() + stream_->handshake_memory();
+  shares_.set_buffers(*this, in_streams + (session_ ? session_->memory() : 0));
 }
-
-void Connection::on_request() { shares_.on_request(*this); }
 
 void Connection::detect_protocol(std::string_view bytes) {
   begun_ += bytes;
@@ -212,6 +197,7 @@ void Connection::drained() {
     full_ = false;
     owner_.flush_later(*this);
   }
+  count_memory();
 }
 
 bool Connection::half_closed() {

@@ -44,6 +44,7 @@ class ConnectionOwner {
 
 class Connection final : public MeteredConnection, private env::StreamEvents, private SessionOwner {
  public:
+  // The caller must then add the connection to `shares`.
   Connection(SessionContext& context, ConnectionOwner& owner, FairShares& shares,
              std::unique_ptr<env::Stream> socket, const env::StreamLayer& layer);
   ~Connection() override;
@@ -69,23 +70,20 @@ class Connection final : public MeteredConnection, private env::StreamEvents, pr
   bool half_closed() override;
   void closed(const Error& /*why*/) override { close(); }
 
-  void take_turn() override;
+  bool take_turn() override;
 
   void has_output() override { owner_.flush_later(*this); }
   void confirm_protocol() override;
-  void on_request() override;
+  void on_authenticated() override { shares_.authenticate(*this); }
   bool client_is_reading() override;
   void want(bool more) override;
-  rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) override;
-  [[nodiscard]] bool may_wait() const override { return shares_.may_wait(*this); }
+  rpc::RequestTicket admit_request(std::size_t bytes, RequestKind kind) override;
   [[nodiscard]] bool is_input_waiting() const override { return input_->can_deliver(); }
-  [[nodiscard]] rpc::MemoryOwner memory_owner() const override {
-    return FairShares::memory_owner(*this);
-  }
+  [[nodiscard]] rpc::MemoryOwner memory_owner() const override { return permit_owner(); }
   [[nodiscard]] std::string peer() const override { return stream_->peer(); }
   [[nodiscard]] std::string user() const override { return stream_->user(); }
 
-  void on_input();
+  void on_input(bool has_grown);
   void on_timeout();
   void count_memory();
   void detect_protocol(std::string_view bytes);
@@ -100,8 +98,6 @@ class Connection final : public MeteredConnection, private env::StreamEvents, pr
   std::unique_ptr<env::Stream> stream_;
   BufferedStream* input_ = nullptr;  // `stream_` itself, or the stream below its TLS
   std::unique_ptr<Session> session_;
-  const bool uses_tls_;
-  std::size_t handshake_bytes_ = 0;  // received by TLS before the first plain text
   ConnectionState state_ = ConnectionState::kListening;
   std::string begun_;  // received bytes, while the protocol is unknown
   bool session_wants_input_ = true;

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -15,6 +16,8 @@ namespace {
 // A connection over a simulated socket. The test decides when the client reads.
 class ConnectionTest : public ::testing::Test, private ConnectionOwner {
  protected:
+  ConnectionTest() { shares.add(connection, "10.0.0.1:1", /*uses_tls=*/false); }
+
   void say(std::string_view bytes) {
     events->received(bytes);
     flush();
@@ -35,6 +38,11 @@ class ConnectionTest : public ::testing::Test, private ConnectionOwner {
     while (std::exchange(connection.flush_scheduled, false)) {
       connection.flush();
     }
+  }
+
+  rpc::PortUsage& usage() {
+    shares.publish(world.router().port_usage());
+    return world.router().port_usage();
   }
 
   World world{options(), {.ordinary_bytes = 500'000}};
@@ -137,8 +145,7 @@ TEST_F(ConnectionTest, AClientThatStopsReadingItsLastResponseIsDisconnected) {
   EXPECT_TRUE(connection.is_closed());
 }
 
-TEST_F(ConnectionTest, TheSocketIsNotReadWhileEarlierInputWaitsAndMemoryIsScarce) {
-  shares.set_memory(connection, {.buffers = world.options().max_connection_memory / 5});
+TEST_F(ConnectionTest, AnUnauthenticatedSocketIsNotReadWhileEarlierInputWaits) {
   events->received("GET /health HTTP/1.1\r\n");
   events->received("Host: a\r\n\r\n");
   EXPECT_FALSE(is_read);
@@ -146,6 +153,21 @@ TEST_F(ConnectionTest, TheSocketIsNotReadWhileEarlierInputWaitsAndMemoryIsScarce
   read_all();
   EXPECT_TRUE(heard.ends_with("well ")) << heard;
   EXPECT_TRUE(is_read);
+}
+
+TEST_F(ConnectionTest, ReadsAheadOnlyIfItIsAuthenticatedAndMemoryIsPlentiful) {
+  say("GET /health HTTP/1.1\r\nHost: a\r\n\r\n");
+  read_all();
+  EXPECT_EQ(events->receive_limit(), 4096U) << "a page is not a call";
+  say("POST /v3/kv/range HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n{}");
+  EXPECT_EQ(events->receive_limit(), SIZE_MAX);
+  shares.set_buffers(connection, world.options().max_connection_memory / 2);
+  EXPECT_EQ(events->receive_limit(), 4096U);
+}
+
+TEST_F(ConnectionTest, InputCountsBeforeItsTurn) {
+  events->received("GET /health HTTP/1.1\r\nHost: a\r\n\r\n");
+  EXPECT_EQ(usage().unauthenticated.memory, 33U);
 }
 
 // Returns the frames of a gRPC call that stays open. Requires: all numbers and sizes are below 127.
@@ -179,9 +201,39 @@ TEST_F(ConnectionTest, ALargeJsonRequestIsNotReadUntilItHasAPermit) {
   EXPECT_TRUE(heard.starts_with("HTTP/1.1 200")) << heard;
 }
 
+TEST_F(ConnectionTest, AJsonRequestWaitsForItsPermitFromItsFirstBytes) {
+  rpc::MemoryQueue& requests = world.memory().requests();
+  const std::size_t half = world.memory().limits().request_memory / 2;
+  const std::array others{requests.try_acquire({1000}, half), requests.try_acquire({1001}, half)};
+  say("POST /v3/kv/range HTTP/1.1\r\nHost: a\r\nContent-Length: 20000\r\n\r\n{");
+  EXPECT_FALSE(is_read);
+  EXPECT_EQ(requests.waiting(), 1U);
+}
+
+TEST_F(ConnectionTest, ACompleteWriteWaitsWhileTheWriteQueueIsFull) {
+  const std::string grant = "/etcdserverpb.Lease/LeaseGrant";
+  say("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + std::string("\0\0\0\4\0\0\0\0\0", 9));
+  say(frames_of_call(1, grant, ""));
+  ASSERT_EQ(world.seen.grants, 1);
+  const auto earlier = shares.admit_write(connection, {world.options().max_write_bytes / 2});
+  rpc::MemoryQueue& requests = world.memory().requests();
+  const std::size_t half = world.memory().limits().request_memory / 2;
+  std::array others{requests.try_acquire({1000}, half), requests.try_acquire({1001}, half)};
+  say(frames_of_call(3, grant, "\x08\x07") +
+      frames_of_call(5, "/etcdserverpb.KV/Range", "\x0a\x04hold"));
+  EXPECT_EQ(world.seen.grants, 1);
+  EXPECT_EQ(world.seen.held.size(), 1U) << "a read does not wait";
+  others[0].reset();
+  flush();
+  EXPECT_EQ(world.seen.grants, 2);
+  flush();
+  EXPECT_EQ(requests.granted(), half);
+}
+
 TEST_F(ConnectionTest, AFloodOfWritesIsRefusedButOtherCallsOfItsConnectionAreServed) {
   const std::string grant = "/etcdserverpb.Lease/LeaseGrant";
   say("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + std::string("\0\0\0\4\0\0\0\0\0", 9));
+  shares.authenticate(connection);
   const std::string ignored_frame =
       std::string("\0\x10\0\x77\0\0\0\0\0", 9) + std::string(4096, 'x');
   for (int stream = 1; stream < 100; stream += 2) {

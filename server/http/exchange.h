@@ -13,10 +13,12 @@
 
 #include "quorate/raft/bytes.h"
 #include "server/grpc/async_reply.h"
-#include "server/grpc/method_table.h"
 #include "server/http/headers.h"
 
 namespace quorate::http {
+
+// Writes count in the write queue (write_queue.h).
+enum class RequestKind : std::uint8_t { kWrite, kWriteWithPermit, kOther };
 
 // Receives the body of a request, and the events of its exchange.
 class Receiver {
@@ -53,14 +55,15 @@ class Exchange {
   [[nodiscard]] virtual std::string user() const = 0;
   // Returns whether the response can have trailers. gRPC needs them, so it requires HTTP/2.
   [[nodiscard]] virtual bool has_trailers() const = 0;
-  // Returns a ticket for a request message of this size, or null if the client has too many pending
-  // requests (fair_shares.h).
-  virtual rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) = 0;
-  // Returns the client and the connection, to which permits are charged.
+  // Reports that the caller is authenticated, which also authenticates its connection.
+  virtual void on_authenticated() = 0;
+  // Returns a ticket for a request message of this size, or null if too many requests are pending
+  // (fair_shares.h).
+  virtual rpc::RequestTicket admit_request(std::size_t bytes, RequestKind kind) = 0;
+  // Returns the owner to which permits are charged.
   [[nodiscard]] virtual rpc::MemoryOwner memory_owner() const = 0;
-  // Makes the client wait with the rest of the request. Returns false if too much of the client's
-  // memory is in use already.
-  [[nodiscard]] virtual bool pause_request() = 0;
+  // Makes the client wait with the rest of the request.
+  virtual void pause_request() = 0;
   // Lets the client send a message of this size.
   virtual void resume_request(std::size_t bytes) = 0;
   // Returns whether received bytes wait for the server, so that a delay is not the client's fault.

@@ -1,71 +1,53 @@
-// FairShares: divides the resources of the client port among the clients, so that one client cannot
-// harm the others, however many connections it opens. A client is an IP address, together with the
-// user that its certificate names, if it has one.
+// FairShares: divides the time and the memory of a port among its connections. ADR 39 derives the
+// resulting memory bound.
 //
-// - Time. The clients that have input take turns, and the one that has used the least time is next.
-//   Idle clients get no turns, so a single busy client can use the whole server.
-// - Pending requests. A client may fill only a part of the queues behind the port, such as those of
-//   the log and the workers. Its further input waits, and TCP's flow control stops the client. If
-//   all clients together have too many, only those with very few are still served.
-// - Writes. If too many of them wait, the busy clients are refused (write_queue.h).
-// - Handshakes. An IP address may begin only a certain number of TLS handshakes per second.
-// - Memory. Messages wait for it, and the clients take turns (server/grpc/message_memory.h). The
-//   connections themselves have a limit, L:
+// A connection is unauthenticated until it presents a client certificate or makes a call that the
+// member accepts as authenticated. The two groups share only the connection limit, and there the
+// unauthenticated connections give way. No limit depends on a client's address.
 //
-//       buffers above L / 8       no input is read ahead
-//       buffers above L / 4       responses wait earlier, also the small ones
-//       fixed costs above L / 2   the port is full, as at its limit of connections
-//       both together above L     the client with the most memory loses a connection
-//
-// - New connections, which have not sent a request yet, share another L / 4. Beyond that, the
-//   oldest one is closed, preferably of a client that uses much of it. So strangers cannot displace
-//   the other connections.
+// - Connections. The connection limit bounds the memory of idle connections. Above it, the oldest
+//   unauthenticated connection is closed, which may be the one that has just arrived.
+// - Buffers. Each group has one account for its buffers and pending requests. Above the limit, the
+//   oldest unauthenticated connection or the largest authenticated one is closed. Long before that,
+//   input and small responses wait. Larger messages have permits (server/grpc/message_memory.h).
+// - Time. Connections with input take turns, and the two groups get equal time while both are busy.
+// - Pending requests. A connection can fill only a part of the queues behind the port, and so can a
+//   group. Writes have their own queue (write_queue.h).
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <functional>
-#include <list>
 #include <map>
-#include <memory>
-#include <set>
 #include <string>
-#include <utility>
 
 #include "quorate/time.h"
 #include "server/grpc/async_reply.h"
+#include "server/grpc/port_usage.h"
 #include "server/http/options.h"
-#include "server/http/token_bucket.h"
 #include "server/http/write_queue.h"
 
 namespace quorate::http {
 
 class MeteredConnection;
 
-// The connections and the consumption of one client.
-struct ClientShare {
-  using Connections = std::list<MeteredConnection*>;
+// The connection with the lowest key is next. Connections with equal keys keep their order.
+using TurnQueue = std::multimap<Duration, MeteredConnection*>;
 
-  rpc::ClientId id = 0;
-  std::string address;
-  TokenBucket handshake_limit;
-  Connections connections = {};      // those that have sent a request
-  Connections new_connections = {};  // the oldest first
-  Connections waiting_for_handshake = {};
-  Connections waiting_for_turn = {};
-  Duration used_time{0};
-  bool is_scheduled = false;  // the client has its turn, or is in `ready_` or `paused_`
-  std::size_t memory = 0;
-  std::size_t new_memory = 0;  // of `new_connections`
-  PendingTotals pending = {};
+struct ConnectionSet {
+  std::map<rpc::ConnectionId, MeteredConnection*> connections = {};  // the oldest first
+  std::size_t buffers = 0;                                           // in bytes
 };
 
-struct ConnectionMemory {
-  [[nodiscard]] std::size_t total() const { return fixed + buffers; }
+// The authenticated or the unauthenticated connections of a port.
+struct ConnectionGroup : ConnectionSet {
+  [[nodiscard]] std::size_t memory() const { return buffers + *pending.bytes; }
 
-  std::size_t fixed = 0;  // what the connection keeps while it is idle
-  std::size_t buffers = 0;
+  std::size_t max_memory = 0;
+  std::size_t max_pending_bytes = 0;
+  PendingTotals pending = {};  // without the requests in the write queue
+  TurnQueue ready = {};        // by used time
+  Duration min_used_time{0};   // of the connection that had the last turn
 };
 
 // A connection whose consumption FairShares counts.
@@ -76,103 +58,114 @@ class MeteredConnection {
   MeteredConnection& operator=(const MeteredConnection&) = delete;
   virtual ~MeteredConnection() = default;
 
-  // Processes a small part of the input. If more remains, calls FairShares::request_turn().
-  virtual void take_turn() = 0;
-  // Closes the connection, and calls FairShares::remove().
+  // Processes a small part of the input. Returns whether more input remains.
+  virtual bool take_turn() = 0;
+  // Closes the connection and calls FairShares::remove().
   virtual void cut_off(rpc::CutOff why) = 0;
+  // Returns the owner to which the permits of this connection are charged.
+  [[nodiscard]] rpc::MemoryOwner permit_owner() const { return owner_; }
 
  private:
   friend class FairShares;
-  using Position = std::list<MeteredConnection*>::iterator;
 
-  ClientShare* client_ = nullptr;
-  rpc::ConnectionId id_ = 0;
-  bool is_new_ = true;
-  Position in_connections_;
-  ClientShare::Connections* queue_ = nullptr;
-  Position in_queue_;
-  ConnectionMemory memory_;
+  rpc::MemoryOwner owner_;
+  std::string address_;               // without the port
+  ConnectionGroup* group_ = nullptr;  // null before add() and after remove()
+  std::size_t buffers_ = 0;
+  PendingTotals pending_;
+  bool must_begin_handshake_ = false;  // its first turn starts a TLS handshake
+  bool awaits_tls_thread_ = false;
+  TurnQueue* queue_ = nullptr;  // null unless it waits for a turn
+  TurnQueue::iterator in_queue_;
+  Duration used_time_{0};
+  Instant paused_until_;
 };
 
 class FairShares {
  public:
   struct Limits {
     std::size_t connections = 0;
+    // The account of the authenticated connections. The others get a third of this size.
     std::size_t memory = 0;
   };
   // `messages` learns when memory is short, unless it is null. Requires: `options` and `messages`
   // outlive this object.
-  FairShares(const HttpOptions& options, Limits limits, rpc::MessageMemory* messages = nullptr)
-      : options_(options), limits_(limits), messages_(messages) {}
+  FairShares(const HttpOptions& options, Limits limits, rpc::MessageMemory* messages = nullptr);
 
-  // Returns whether a new connection from `peer`, such as `10.0.0.1:4242`, may be added. If the
-  // port is full, first closes another new connection, or one of the client with the most
-  // connections.
-  bool make_room_for(const std::string& peer);
-  void add(MeteredConnection& connection, const std::string& peer);
-  // Records that a connection has sent the head of a request, so that it is no longer new.
-  void on_request(MeteredConnection& connection);
+  // ---- Connections
+
+  // Adds an unauthenticated connection from `peer`, such as `10.0.0.1:4242`. If the port is full,
+  // closes an unauthenticated connection, possibly this one.
+  void add(MeteredConnection& connection, const std::string& peer, bool uses_tls);
+  // Moves a connection to the authenticated group. Doesn't close any connection.
+  void authenticate(MeteredConnection& connection);
   // Removes a connection. Further calls for this connection have no effect.
   void remove(MeteredConnection& connection);
+  [[nodiscard]] bool is_full() const { return connections() >= max_connections_; }
+  // Counts the connections of each address, so it takes linear time.
+  [[nodiscard]] rpc::FullPort describe_full_port() const;
+  void publish(rpc::PortUsage& usage) const;
 
-  // Counts the TLS handshake of a new connection. Above the limit, delays its first turn.
-  void begin_handshake(MeteredConnection& connection, Instant now);
-  // Moves a connection to the client with the user of its certificate.
-  void identify(MeteredConnection& connection, const std::string& user);
-  // Makes run() give the connection a turn.
-  void request_turn(MeteredConnection& connection);
-  // Counts a request as pending until the last copy of the ticket is destroyed. Returns null if the
-  // client has too many pending requests.
+  // ---- Memory
+
+  // Records the size of a connection's buffers. If its group is then above the limit, closes
+  // connections of that group, possibly including this one.
+  void set_buffers(MeteredConnection& connection, std::size_t bytes);
+  [[nodiscard]] bool is_short_of_memory() const {
+    return authenticated_.buffers > authenticated_.max_memory / 4;
+  }
+  // Returns whether a connection may read more input than its next turn will process. `buffered`
+  // bytes are already waiting.
+  [[nodiscard]] bool may_read_ahead(const MeteredConnection& connection,
+                                    std::size_t buffered) const;
+
+  // ---- Pending requests
+
+  // Counts a request as pending until the last copy of the ticket is destroyed. Returns null if too
+  // many requests are pending.
   [[nodiscard]] rpc::RequestTicket admit_request(const MeteredConnection& connection,
                                                  std::size_t bytes) const;
-  // Does the same for a write, and also returns null if the member is overloaded. `arrival` is the
-  // value of accepted_writes() at the arrival of the write.
+  // Does the same for a write, and also returns null if the member is overloaded.
   [[nodiscard]] rpc::RequestTicket admit_write(const MeteredConnection& connection,
-                                               std::size_t bytes, std::uint64_t arrival);
+                                               const ArrivedWrite& write);
   [[nodiscard]] std::uint64_t accepted_writes() const { return writes_.accepted(); }
-  // Returns whether a connection may read more input although `buffered` bytes wait for their turn.
-  [[nodiscard]] bool may_read_ahead(std::size_t buffered) const;
-  // Records the memory of a connection. Above a limit, closes connections, perhaps also this one.
-  void set_memory(MeteredConnection& connection, ConnectionMemory memory);
-  [[nodiscard]] bool is_short_of_memory() const { return memory_.buffers > limits_.memory / 4; }
-  // Returns whether the client uses less than half of the memory, so that more requests may wait.
-  [[nodiscard]] bool may_wait(const MeteredConnection& connection) const;
-  [[nodiscard]] static rpc::MemoryOwner memory_owner(const MeteredConnection& connection);
 
+  // ---- Turns
+
+  // Makes run() give the connection a turn.
+  void request_turn(MeteredConnection& connection);
+  // Records whether a step of the connection's handshake is queued for the TLS thread.
+  void set_awaits_tls_thread(MeteredConnection& connection, bool awaits);
   // Gives turns to the waiting connections for a short time. Returns the time at which it must be
   // called again. `clock` returns the current time.
   Instant run(const std::function<Instant()>& clock);
 
  private:
-  ClientShare& client_of(const std::string& address, const std::string& user);
-  [[nodiscard]] bool may_add_request(const MeteredConnection& connection) const;
-  void link(MeteredConnection& connection, ClientShare& client);
-  static void enqueue(MeteredConnection& connection, ClientShare::Connections& queue);
+  [[nodiscard]] std::size_t connections() const {
+    return authenticated_.connections.size() + unauthenticated_.connections.size();
+  }
+  void count_buffers(MeteredConnection& connection, std::size_t bytes);
+  void close_unauthenticated(const std::string& newest_address, rpc::CutOff why);
+  static void enqueue(MeteredConnection& connection, TurnQueue& queue, Duration key);
   static void dequeue(MeteredConnection& connection);
-  void count_memory(MeteredConnection& connection, ConnectionMemory memory);
-  bool close_new_connection();
-  bool admit_handshake(ClientShare& client, Instant now) const;
-  Instant admit_waiting_handshakes(Instant now);
-  void schedule(ClientShare& client);
-  Instant give_turn(Instant began, const std::function<Instant()>& clock);
-  void forget_clients(Instant now);
+  TurnQueue* next_queue();
+  Instant give_turn(MeteredConnection& connection, Instant began,
+                    const std::function<Instant()>& clock);
 
   const HttpOptions& options_;
-  const Limits limits_;
+  const std::size_t max_connections_;
   rpc::MessageMemory* const messages_;
-  std::map<std::pair<std::string, std::string>, ClientShare> clients_;  // by address and user
-  std::set<ClientShare*, std::less<>> with_waiting_handshakes_;
-  std::multimap<Duration, ClientShare*> ready_;          // by used time
-  std::deque<std::pair<Instant, ClientShare*>> paused_;  // with the end of the pause
-  Duration min_used_time_{0};                            // of the client that had the last turn
-  std::uint64_t last_id_ = 0;                            // of a client or a connection
-  std::size_t connections_ = 0;
-  ConnectionMemory memory_;  // without the new connections
-  std::size_t new_memory_ = 0;
-  PendingTotals pending_;  // of the requests other than writes
+  rpc::ConnectionId last_id_ = 0;
+  ConnectionGroup authenticated_;
+  ConnectionGroup unauthenticated_;
+  std::map<std::string, ConnectionSet> unauthenticated_by_address_;
+  TurnQueue new_handshakes_;  // in the order of their arrival
+  TurnQueue paused_;          // by the end of the pause
+  std::size_t awaiting_tls_thread_ = 0;
+  // How much more time the unauthenticated group has used while both groups had input.
+  Duration unauthenticated_lead_{0};
   WriteQueue writes_{options_};
   Instant last_run_;
-  Instant next_cleanup_;
 };
 
 }  // namespace quorate::http

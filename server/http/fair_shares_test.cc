@@ -7,6 +7,7 @@
 #include <chrono>
 #include <deque>
 #include <string>
+#include <vector>
 
 namespace quorate::http {
 namespace {
@@ -16,16 +17,19 @@ using std::chrono::seconds;
 
 class FairSharesTest : public ::testing::Test {
  protected:
+  static constexpr std::size_t kConnections = 200;
+  static constexpr std::size_t kMemory = 1'200'000;  // of the authenticated connections
+  static constexpr std::size_t kUnauthenticatedMemory = 400'000;
+
   // A connection whose client always has more input, if `sends` is set.
-  struct BusyConnection final : MeteredConnection {
-    explicit BusyConnection(FairSharesTest& of) : test(of) {}
-    ~BusyConnection() override { test.shares.remove(*this); }
-    void take_turn() override {
+  struct TestConnection final : MeteredConnection {
+    explicit TestConnection(FairSharesTest& of) : test(of) {}
+    ~TestConnection() override { test.shares.remove(*this); }
+    bool take_turn() override {
       ++turns;
-      if (sends) {
-        test.now += turn_takes;
-        test.shares.request_turn(*this);
-      }
+      test.now += sends ? turn_takes : Duration{0};
+      test.shares.set_awaits_tls_thread(*this, needs_tls_thread);
+      return sends;
     }
     void cut_off(rpc::CutOff /*why*/) override {
       is_closed = true;
@@ -35,24 +39,33 @@ class FairSharesTest : public ::testing::Test {
     FairSharesTest& test;
     Duration turn_takes{100};
     bool sends = false;
+    bool needs_tls_thread = false;
     bool is_closed = false;
     int turns = 0;
   };
 
-  // Adds a connection that has sent no request.
-  BusyConnection& accept(const std::string& address, std::size_t memory = 0) {
-    shares.add(connections.emplace_back(*this), address + ":" + std::to_string(connections.size()));
-    shares.set_memory(connections.back(), {.fixed = memory});
-    return connections.back();
+  // Adds an unauthenticated connection.
+  TestConnection& accept(const std::string& address, std::size_t buffers = 0,
+                         bool uses_tls = false) {
+    TestConnection& connection = connections.emplace_back(*this);
+    shares.add(connection, address + ":" + std::to_string(connections.size()), uses_tls);
+    shares.set_buffers(connection, buffers);
+    return connection;
   }
-  BusyConnection& connect(const std::string& address, std::size_t memory = 0) {
-    shares.on_request(accept(address, memory));
-    return connections.back();
+  TestConnection& log_in(const std::string& address = "a", std::size_t buffers = 0) {
+    TestConnection& connection = accept(address);
+    shares.authenticate(connection);
+    shares.set_buffers(connection, buffers);
+    return connection;
   }
-  BusyConnection& send_from(const std::string& address, const std::string& user = {}) {
-    BusyConnection& connection = connect(address);
-    shares.identify(connection, user);
+  TestConnection& keep_busy(TestConnection& connection) {
     connection.sends = true;
+    shares.request_turn(connection);
+    return connection;
+  }
+  TestConnection& send_client_hello() {
+    TestConnection& connection = accept("a", 0, /*uses_tls=*/true);
+    connection.needs_tls_thread = true;
     shares.request_turn(connection);
     return connection;
   }
@@ -62,56 +75,115 @@ class FairSharesTest : public ::testing::Test {
       now = std::max(now, std::min(next, end));
     }
   }
+  // Adds requests of 10 kB until one is refused. Returns their number.
+  int fill_with_requests(const TestConnection& connection) {
+    int count = 0;
+    while (auto ticket = shares.admit_request(connection, 10'000 - kRequestOverhead)) {
+      tickets.push_back(std::move(ticket));
+      ++count;
+    }
+    return count;
+  }
+  [[nodiscard]] std::size_t open_connections() const {
+    return static_cast<std::size_t>(
+        std::ranges::count(connections, false, &TestConnection::is_closed));
+  }
+  static HttpOptions small_queues() {
+    HttpOptions options;
+    options.pause_at_pending_bytes = 100'000;
+    options.max_pending_bytes = 300'000;
+    options.max_write_bytes = 100'000;
+    return options;
+  }
 
-  HttpOptions options;
+  const HttpOptions options = small_queues();
   rpc::MessageMemory messages;
-  FairShares shares{options, {.connections = 200, .memory = 1000}, &messages};
+  FairShares shares{options, {kConnections, kMemory}, &messages};
   Instant now{seconds{100}};
-  std::deque<BusyConnection> connections;
+  std::deque<TestConnection> connections;
+  std::vector<rpc::RequestTicket> tickets;
 };
 
-TEST_F(FairSharesTest, ABusyClientGetsAllTheTimeBesideIdleClients) {
-  send_from("b").sends = false;
-  const BusyConnection& busy = send_from("a");
+// ---- Time
+
+TEST_F(FairSharesTest, ABusyConnectionGetsAllTheTimeBesideIdleOnes) {
+  shares.request_turn(log_in());
+  const TestConnection& busy = keep_busy(log_in());
   run_for(seconds{1});
   EXPECT_EQ(busy.turns, 10'000);
 }
 
 TEST_F(FairSharesTest, AFloodLetsOtherActorsRun) {
-  const BusyConnection& busy = send_from("a");
+  const TestConnection& busy = keep_busy(log_in());
   shares.run([this] { return now; });
   EXPECT_EQ(busy.turns, 5);
 }
 
-TEST_F(FairSharesTest, AClientWithManyConnectionsGetsNoMoreTimeThanAClientWithOne) {
-  const BusyConnection& single = send_from("a", "alice");
+TEST_F(FairSharesTest, BusyConnectionsGetEqualTimeWhateverTheirAddress) {
   for (int i = 0; i < 100; ++i) {
-    send_from("a", "bob");
+    keep_busy(log_in(i == 0 ? "a" : "b"));
   }
   run_for(seconds{1});
-  for (const BusyConnection& each : connections) {
-    EXPECT_EQ(each.turns, &each == &single ? 5000 : 50);
+  for (const TestConnection& each : connections) {
+    EXPECT_EQ(each.turns, 100);
   }
 }
 
-TEST_F(FairSharesTest, AClientWithExpensiveInputGetsNoMoreTimeThanOthers) {
-  send_from("a").turn_takes = milliseconds{10};
-  const BusyConnection& cheap = send_from("b");
+TEST_F(FairSharesTest, AConnectionWithExpensiveInputGetsNoMoreTimeThanOthers) {
+  keep_busy(log_in()).turn_takes = milliseconds{10};
+  const TestConnection& cheap = keep_busy(log_in());
   run_for(seconds{1});
   EXPECT_NEAR(cheap.turns, 5000, 100);
 }
 
-TEST_F(FairSharesTest, AnIdleClientSavesUpNoTime) {
-  send_from("a");
-  send_from("b").sends = false;
+TEST_F(FairSharesTest, AnIdleConnectionSavesUpNoTime) {
+  keep_busy(log_in());
+  TestConnection& late = log_in();
   run_for(seconds{5});
-  const BusyConnection& late = send_from("b");
+  keep_busy(late);
   run_for(seconds{1});
   EXPECT_NEAR(late.turns, 5000, 2);
 }
 
-TEST_F(FairSharesTest, AClientWithManyPendingRequestsPausesUntilTheyEnd) {
-  const BusyConnection& busy = send_from("a");
+TEST_F(FairSharesTest, AllUnauthenticatedConnectionsTogetherGetHalfOfTheTime) {
+  const TestConnection& authenticated = keep_busy(log_in());
+  run_for(seconds{1});
+  for (int i = 0; i < 100; ++i) {
+    keep_busy(accept(std::to_string(i)));
+  }
+  run_for(seconds{1});
+  EXPECT_NEAR(authenticated.turns, 15'000, 2);
+}
+
+TEST_F(FairSharesTest, AConnectionThatAuthenticatesDuringAFloodKeepsItsTurnAndOwesNoTime) {
+  keep_busy(accept("b"));
+  run_for(seconds{5});
+  keep_busy(log_in());
+  TestConnection& late = keep_busy(accept("a"));
+  shares.authenticate(late);
+  run_for(seconds{1});
+  EXPECT_NEAR(late.turns, 2500, 2);
+}
+
+TEST_F(FairSharesTest, AHandshakeBeginsOnlyWhileFewStepsAwaitTheTlsThread) {
+  for (int i = 0; i < 100; ++i) {
+    send_client_hello();
+  }
+  const auto begun = [this] {
+    run_for(milliseconds{1});
+    return 100 - std::ranges::count(connections, 0, &TestConnection::turns);
+  };
+  EXPECT_EQ(begun(), 32);
+  connections[0].needs_tls_thread = false;
+  shares.request_turn(connections[0]);
+  connections[1].cut_off(rpc::CutOff::kTimeout);
+  EXPECT_EQ(begun(), 34);
+}
+
+// ---- Pending requests
+
+TEST_F(FairSharesTest, AConnectionWithManyPendingRequestsPausesUntilTheyEnd) {
+  const TestConnection& busy = keep_busy(log_in());
   auto ticket = shares.admit_request(busy, options.pause_at_pending_bytes);
   run_for(seconds{1});
   EXPECT_EQ(busy.turns, 100);
@@ -120,108 +192,124 @@ TEST_F(FairSharesTest, AClientWithManyPendingRequestsPausesUntilTheyEnd) {
   EXPECT_GE(busy.turns, 10'000);
 }
 
+TEST_F(FairSharesTest, PendingRequestsHaveALimitPerConnectionAndPerGroupAndAFiniteReserve) {
+  EXPECT_EQ(fill_with_requests(log_in()), 30);
+  EXPECT_EQ(fill_with_requests(log_in()), 10);
+  for (int i = 0; i < 5; ++i) {
+    EXPECT_EQ(fill_with_requests(log_in()), 2);
+  }
+  EXPECT_EQ(fill_with_requests(log_in()), 0);
+}
+
 TEST_F(FairSharesTest, RequestsStayPendingAfterTheirConnectionIsClosed) {
-  BusyConnection& first = connect("a");
-  auto ticket = shares.admit_request(first, options.max_pending_bytes);
+  TestConnection& first = log_in();
+  auto ticket = shares.admit_request(first, kMemory / 2);
   first.cut_off(rpc::CutOff::kTimeout);
-  run_for(seconds{60});
-  EXPECT_FALSE(shares.admit_request(connect("a"), 1));
-  EXPECT_TRUE(shares.admit_request(connect("b"), 1));
+  EXPECT_FALSE(shares.admit_request(log_in(), 1));
   ticket.reset();
-  EXPECT_TRUE(shares.admit_request(connect("a"), 1));
+  EXPECT_TRUE(shares.admit_request(log_in(), 1));
 }
 
-TEST_F(FairSharesTest, AnAddressBeginsALimitedNumberOfHandshakesPerSecond) {
-  options.handshakes_a_second = 100;
-  for (int i = 0; i < 190; ++i) {
-    BusyConnection& connection = connect(i < 189 ? "a" : "b");
-    shares.begin_handshake(connection, now);
-    shares.request_turn(connection);
+TEST_F(FairSharesTest, UnauthenticatedRequestsTakeNothingFromAuthenticatedOnes) {
+  const TestConnection& anonymous = accept("a");
+  while (auto ticket = shares.admit_write(anonymous, {10'000 - kRequestOverhead})) {
+    tickets.push_back(std::move(ticket));
   }
-  run_for(milliseconds{1});
-  EXPECT_EQ(connections.back().turns, 1);
-  EXPECT_EQ(std::ranges::count(connections, 1, &BusyConnection::turns), 22);
-  run_for(seconds{1});
-  EXPECT_EQ(std::ranges::count(connections, 1, &BusyConnection::turns), 122);
+  EXPECT_EQ(tickets.size(), 5U);
+  EXPECT_FALSE(shares.admit_write(log_in(), {1})->needs_permit);
+  EXPECT_EQ(fill_with_requests(log_in()) + fill_with_requests(log_in()), 40);
 }
 
-TEST_F(FairSharesTest, AtTheLimitTheClientWithTheMostConnectionsLosesOne) {
-  const BusyConnection& modest = connect("a");
-  while (shares.make_room_for("b:1")) {
-    connect("b");
+TEST_F(FairSharesTest, AWriteThatCannotWaitIsRefusedBeforeAConnectionIsClosed) {
+  TestConnection& writer = log_in();
+  tickets.push_back(shares.admit_write(writer, {options.max_write_bytes / 2}));
+  EXPECT_TRUE(shares.admit_write(writer, {1})->needs_permit);
+  shares.set_buffers(writer, kMemory / 4 * 3);
+  EXPECT_FALSE(shares.admit_write(writer, {1}));
+  EXPECT_TRUE(shares.admit_write(writer, {.bytes = 1, .has_permit = true}));
+  tickets.clear();
+  EXPECT_TRUE(shares.admit_write(writer, {1}));
+}
+
+// ---- Connections
+
+TEST_F(FairSharesTest, AFullPortKeepsItsAuthenticatedConnectionsAndNamesTheTopAddress) {
+  while (!shares.is_full()) {
+    log_in(connections.size() % 4 == 0 ? "a" : "b");
   }
-  EXPECT_EQ(connections.size(), 200U);
-  EXPECT_TRUE(shares.make_room_for("a:1"));
-  EXPECT_TRUE(connections.back().is_closed);
-  EXPECT_FALSE(modest.is_closed);
+  EXPECT_TRUE(accept("c").is_closed);
+  EXPECT_EQ(open_connections(), kConnections);
+  const rpc::FullPort port = shares.describe_full_port();
+  EXPECT_EQ(port.top_address, "b");
+  EXPECT_EQ(port.top_connections, 150U);
 }
 
-TEST_F(FairSharesTest, AtTheLimitTheClientWithTheMostMemoryLosesItsLargestConnection) {
-  BusyConnection& small = connect("a");
-  BusyConnection& medium = connect("a");
-  BusyConnection& large = connect("b");
-  shares.set_memory(small, {.buffers = 250});
-  shares.set_memory(medium, {.buffers = 350});
-  shares.set_memory(large, {.buffers = 400});
-  EXPECT_FALSE(medium.is_closed || shares.may_wait(small));
-  EXPECT_TRUE(shares.may_wait(large));
-  shares.set_memory(large, {.buffers = 450});
-  EXPECT_TRUE(medium.is_closed);
-  EXPECT_FALSE(small.is_closed || large.is_closed);
+TEST_F(FairSharesTest, SilentConnectionsDoNotBlockAFullPort) {
+  while (!shares.is_full()) {
+    accept(std::to_string(connections.size()));
+  }
+  EXPECT_FALSE(accept("a").is_closed);
+  EXPECT_TRUE(connections.front().is_closed);
 }
 
-TEST_F(FairSharesTest, SmallResponsesWaitEarlierLongBeforeAConnectionIsClosed) {
-  BusyConnection& slow = connect("a", 200);
-  shares.set_memory(slow, {.fixed = 200, .buffers = 250});
+TEST_F(FairSharesTest, AFloodFromOneAddressDisplacesOnlyItsOwnOldestConnections) {
+  const TestConnection& established = log_in("a", kMemory);
+  const TestConnection& newcomer = accept("b", 8000);
+  for (const std::size_t buffers : {8000U, 1U}) {  // the memory limit, then the connection limit
+    for (int i = 0; i < 300; ++i) {
+      EXPECT_FALSE(accept("a", buffers).is_closed);
+    }
+    EXPECT_EQ(open_connections(), buffers == 1 ? kConnections : 1 + kUnauthenticatedMemory / 8000);
+  }
+  EXPECT_FALSE(established.is_closed || newcomer.is_closed);
+}
+
+TEST_F(FairSharesTest, AFloodFromManyAddressesDisplacesItsOldConnectionsButNoIdleOne) {
+  const TestConnection& idle = accept("a");
+  for (int i = 0; i < 100; ++i) {
+    accept(std::to_string(i), 8000);
+  }
+  const std::array newcomers{&accept("a", 16'000), &accept("a", 16'000)};
+  for (int i = 100; i < 103; ++i) {
+    accept(std::to_string(i), 8000);
+  }
+  EXPECT_FALSE(idle.is_closed || newcomers[0]->is_closed || newcomers[1]->is_closed);
+}
+
+// ---- Memory
+
+TEST_F(FairSharesTest, AboveTheLimitTheLargestAuthenticatedConnectionIsClosed) {
+  const TestConnection& unauthenticated = accept("a", kUnauthenticatedMemory);
+  const TestConnection& large = log_in("a", 450'000);
+  const TestConnection& medium = log_in("b", 400'000);
+  TestConnection& small = log_in("b", 350'000);
+  EXPECT_FALSE(large.is_closed);
+  tickets.push_back(shares.admit_request(small, 1));  // pending reads share the account
+  shares.set_buffers(small, 350'000);
+  EXPECT_TRUE(large.is_closed);
+  EXPECT_FALSE(medium.is_closed || small.is_closed || unauthenticated.is_closed);
+}
+
+TEST_F(FairSharesTest, InputAndSmallResponsesWaitLongBeforeAConnectionIsClosed) {
+  accept("b", kUnauthenticatedMemory);
+  TestConnection& slow = log_in("a", kMemory / 4);
   EXPECT_EQ(messages.room(SIZE_MAX, 1), SIZE_MAX);
-  shares.set_memory(slow, {.fixed = 200, .buffers = 251});
+  EXPECT_TRUE(shares.may_read_ahead(slow, 0));
+  shares.set_buffers(slow, kMemory / 4 + 1);
   EXPECT_EQ(messages.room(SIZE_MAX, 1), messages.limits().small_bytes);
+  EXPECT_FALSE(shares.may_read_ahead(slow, 0));
   shares.remove(slow);
   EXPECT_EQ(messages.room(SIZE_MAX, 1), SIZE_MAX);
 }
 
-TEST_F(FairSharesTest, ManyClientsTogetherHaveALimitForPendingRequests) {
-  options.max_pending_bytes = 100'000;
-  std::vector<rpc::RequestTicket> tickets;
-  for (int i = 0; i < 10; ++i) {
-    const BusyConnection& connection = connect(std::to_string(i));
-    while (auto ticket = shares.admit_request(connection, 19'000)) {
-      tickets.push_back(std::move(ticket));
-    }
-  }
-  EXPECT_EQ(tickets.size(), 2 * 5 + 8U) << "each further client gets only one request";
-}
-
-TEST_F(FairSharesTest, AFloodFromManyAddressesDisplacesItsOldConnections) {
-  for (int i = 0; i < 100; ++i) {
-    accept(std::to_string(i), 5);
-  }
-  const std::array honest{&accept("a", 10), &accept("a", 10)};
-  for (int i = 100; i < 103; ++i) {
-    accept(std::to_string(i), 5);
-  }
-  EXPECT_FALSE(honest[0]->is_closed || honest[1]->is_closed);
-}
-
-TEST_F(FairSharesTest, IdleConnectionsFillThePortWithHalfOfItsMemory) {
-  while (shares.make_room_for("a:1")) {
-    connect("a", 100);
-  }
-  EXPECT_EQ(connections.size(), 5U);
-}
-
-TEST_F(FairSharesTest, AFloodOfNewConnectionsDisplacesOnlyItsOwnOldestOnes) {
-  const BusyConnection& established = connect("a", 200);
-  const BusyConnection& honest = accept("b", 5);
-  for (const std::size_t memory : {5U, 1U}) {  // the limit of the memory, and that of the number
-    for (int i = 0; i < 300; ++i) {
-      ASSERT_TRUE(shares.make_room_for("a:1"));
-      EXPECT_FALSE(accept("a", memory).is_closed);
-    }
-    const auto open = std::ranges::count(connections, false, &BusyConnection::is_closed);
-    EXPECT_EQ(open, memory == 1 ? 200 : 51);
-  }
-  EXPECT_FALSE(established.is_closed || honest.is_closed);
+TEST_F(FairSharesTest, TheBuffersOfAConnectionMoveWithItToTheOtherAccount) {
+  accept("a", 100);
+  shares.authenticate(accept("a", 20));
+  rpc::PortUsage usage;
+  shares.publish(usage);
+  EXPECT_EQ(usage.unauthenticated.memory, 100U);
+  EXPECT_EQ(usage.authenticated.memory, 20U);
+  EXPECT_EQ(usage.authenticated.connections, 1U);
 }
 
 }  // namespace

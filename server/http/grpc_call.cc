@@ -115,9 +115,7 @@ GrpcCall::GrpcCall(const CallContext& call_context, Exchange& exchange, const rp
 
 void GrpcCall::received(std::string_view bytes) {
   const std::size_t received = bytes.size();
-  if (has_request_permit()) {
-    reader_.reserve();
-  }
+  reader_.reserve(has_request_permit() ? SIZE_MAX : call_context_.options.stream_window);
   std::string_view message;
   while (!is_over() && reader_.next(bytes, message)) {
     on_message_received();

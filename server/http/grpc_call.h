@@ -15,11 +15,9 @@ class GrpcCall final : public ServerCall {
 
   void received(std::string_view bytes) override;
   void ended() override;
-  [[nodiscard]] std::size_t buffered() const override {
-    return has_request_permit() ? 0 : reader_.buffered();
-  }
 
  private:
+  [[nodiscard]] std::size_t incomplete_bytes() const override { return reader_.buffered(); }
   void put_message(rpc::Message message) override;
   void put_end(const rpc::Status& status) override;
 

@@ -293,9 +293,35 @@ TEST_F(LargeRequestTest, MustArriveAtAMinimumRateOnlyWhileAnotherOneWaits) {
   EXPECT_TRUE(is_granted);
 }
 
-TEST_F(LargeRequestTest, IsRefusedIfTooManyOfItsClientWait) {
-  client.server().has_memory = false;
-  EXPECT_EQ(client.heard(begin_request(SIZE_MAX)).status(), "8");
+TEST_F(LargeRequestTest, OfAnUnauthenticatedCallerFailsWithoutAPermit) {
+  other.reset();
+  world.seen.authentication = {rpc::Code::kUnauthenticated, "invalid token"};
+  EXPECT_EQ(client.heard(begin_request(1000)).status(), "16");
+  EXPECT_EQ(requests.granted(), 0U);
+  EXPECT_FALSE(client.server().is_authenticated);
+}
+
+TEST_F(LargeRequestTest, WaitsUntilTheMemberKnowsItsCaller) {
+  other.reset();
+  world.seen.authentication = std::nullopt;
+  for (const rpc::Code code : {rpc::Code::kUnauthenticated, rpc::Code::kOk}) {
+    const auto id = begin_request(SIZE_MAX);
+    EXPECT_EQ(client.heard(id).status(), "none");
+    EXPECT_EQ(requests.granted(), 0U);
+    EXPECT_FALSE(client.server().is_authenticated);
+    world.seen.last_call->set_authentication(rpc::Status{code, ""});
+    client.exchange();
+    EXPECT_EQ(client.heard(id).status(), std::to_string(static_cast<int>(code)));
+  }
+  EXPECT_TRUE(client.server().is_authenticated);
+}
+
+TEST_F(LargeRequestTest, ThatFitsIntoTheWindowOfItsStreamDoesNotWait) {
+  const rpc::Permit rest = requests.try_acquire({3}, kBytes / 4);
+  const auto id = client.call(kRange, {range_of(std::string(60'000, 'k'))});
+  client.exchange();
+  EXPECT_EQ(client.heard(id).status(), "0");
+  EXPECT_EQ(requests.waiting(), 0U);
 }
 
 TEST_F(LargeResponseTest, DelaysNoSmallResponseOfItsConnection) {

@@ -2,6 +2,7 @@
 // a flag for compression, and the length as a 32-bit big-endian number.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -33,8 +34,9 @@ class GrpcReader {
   [[nodiscard]] std::size_t expected() const {
     return is_within() && buffer_.size() >= kGrpcPrefix ? length_ : 0;
   }
-  // Allocates the buffer for the whole incomplete message.
-  void reserve() { buffer_.reserve(kGrpcPrefix + expected()); }
+  // Allocates the buffer for the incomplete message, up to `limit` bytes. A growing buffer could
+  // take twice as much.
+  void reserve(std::size_t limit) { buffer_.reserve(std::min(kGrpcPrefix + expected(), limit)); }
   // Drops the buffer, and with it an incomplete message.
   void clear() { std::string{}.swap(buffer_); }
 

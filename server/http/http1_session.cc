@@ -12,10 +12,11 @@ namespace quorate::http {
 namespace {
 
 // If more bytes than this wait behind the current request, the session stops reading. The limit is
-// small, because these requests are later processed outside of the client's turn (fair_shares.h).
+// small, because these requests are later processed outside of the connection's turn
+// (fair_shares.h).
 constexpr std::size_t kMaxPending = 1024;
 // The connection copies each piece of the output, and takes the next one when its socket has room.
-constexpr std::size_t kOutputPiece = std::size_t{64} << 10U;
+constexpr std::size_t kOutputPiece = std::size_t{8} << 10U;
 constexpr std::string_view kEndOfLine = "\r\n";
 
 std::string plain_answer(int status, std::string_view text, std::string_view connection) {
@@ -145,9 +146,9 @@ void Http1Session::CurrentExchange::finish(const Headers& /*trailers*/) {
   session_.advance();
 }
 
-bool Http1Session::CurrentExchange::pause_request() {
-  is_paused = session_.owner_.may_wait();
-  return is_paused;
+void Http1Session::CurrentExchange::pause_request() {
+  is_paused = true;
+  session_.advance();
 }
 
 void Http1Session::CurrentExchange::resume_request(std::size_t /*bytes*/) {
@@ -234,7 +235,6 @@ bool Http1Session::process_next(std::string_view& bytes) {
 
 void Http1Session::begin_exchange() {
   owner_.confirm_protocol();
-  owner_.on_request();
   largest_head_ = std::max(largest_head_, parser_.head().bytes());
   current_ = std::make_unique<CurrentExchange>(*this, parser_);
   current_->receiver = context_.router.begin(*current_);

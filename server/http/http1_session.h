@@ -26,7 +26,6 @@ class Http1Session final : public Session {
 
   void receive(std::string_view bytes) override;
   std::string_view produce() override;
-  [[nodiscard]] std::size_t fixed_memory() const override { return sizeof(*this); }
   [[nodiscard]] std::size_t memory() const override;
   [[nodiscard]] bool is_over() const override { return has_ended_ && unsent() == 0; }
   [[nodiscard]] bool has_read_everything() const override { return read_everything_; }
@@ -50,13 +49,14 @@ class Http1Session final : public Session {
     void finish(const Headers& trailers) override;
     void respond_only(int status, const Headers& fields) override;
     void reset_call() override { session_.owner_.cut_off(rpc::CutOff::kSlowCall); }
-    rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) override {
-      return session_.owner_.admit_request(bytes, overload);
+    void on_authenticated() override { session_.owner_.on_authenticated(); }
+    rpc::RequestTicket admit_request(std::size_t bytes, RequestKind kind) override {
+      return session_.owner_.admit_request(bytes, kind);
     }
     [[nodiscard]] rpc::MemoryOwner memory_owner() const override {
       return session_.owner_.memory_owner();
     }
-    [[nodiscard]] bool pause_request() override;
+    void pause_request() override;
     void resume_request(std::size_t bytes) override;
     [[nodiscard]] bool is_input_waiting() const override {
       return session_.owner_.is_input_waiting();

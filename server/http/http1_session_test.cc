@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <deque>
+
 #include "server/http/session_fixture_test.h"
 
 namespace quorate::http::testing {
@@ -353,6 +355,26 @@ TEST(Http1Session, LongMessagesOfAStreamAreConvertedInTheBackgroundAndKeepTheirO
   const std::string answer = client.collect();
   EXPECT_NE(answer.find("xxx"), std::string::npos);
   EXPECT_TRUE(answer.ends_with("\"short\"}}\n\r\n0\r\n\r\n"));
+}
+
+TEST(Http1Session, TheWatchersOfALongEventShareOneConversion) {
+  World world;
+  pb::WatchResponse event;
+  event.set_cancel_reason(std::string(100'000, 'x'));
+  const Bytes message = rpc::encode(event);
+  const rpc::Permit permit = world.memory().responses(100'000).try_acquire({}, message.size());
+  std::deque<Client<Http1Session>> watchers;
+  for (int i = 0; i < 10; ++i) {
+    watchers.emplace_back(world).give(
+        post("/v3/watch", R"({"create_request":{"key":"cGFjZWQ="}})"));
+    world.seen.streams.back().send(message, permit);
+  }
+  world.deliver();
+  EXPECT_EQ(permit->bytes() / message.size(), 2U) << "the event and its JSON";
+  for (Client<Http1Session>& watcher : watchers) {
+    EXPECT_LT(watcher.session().memory(), 2000U);
+    EXPECT_TRUE(watcher.collect().ends_with("xxx\"}}\n\r\n"));
+  }
 }
 
 TEST(Http1Session, ALargeResponseCountsUntilItsLastPieceIsSent) {

@@ -154,9 +154,6 @@ bool Http2Session::reads_while_full() const {
   return nghttp2_session_get_outbound_queue_size(handle_) < context_.options.max_waiting_frames;
 }
 
-// nghttp2 keeps a buffer for one frame, and the tables of the header compression.
-std::size_t Http2Session::fixed_memory() const { return std::size_t{24} << 10U; }
-
 // A few compressed bytes can fill a head, and nghttp2 buffers its next field. So an unfinished head
 // counts with the most that it can take.
 std::size_t Http2Session::memory() const {
@@ -262,7 +259,6 @@ void Http2Session::frame_received(const nghttp2_frame& frame) {
       head_alarm_.cancel();
       if (Http2Stream* begun = stream(frame.hd.stream_id);
           begun != nullptr && frame.headers.cat == NGHTTP2_HCAT_REQUEST) {
-        owner_.on_request();
         begun->begin();
       }
       break;

@@ -97,7 +97,6 @@ class Http2Session final : public Session, public CallbackExceptions<Http2Sessio
   void receive(std::string_view bytes) override;
   std::string_view produce() override;
   [[nodiscard]] bool reads_while_full() const override;
-  [[nodiscard]] std::size_t fixed_memory() const override;
   [[nodiscard]] std::size_t memory() const override;
   [[nodiscard]] bool is_over() const override;
   [[nodiscard]] bool has_read_everything() const override { return state_ == Http2State::kGoing; }

@@ -176,14 +176,16 @@ void Http2Stream::received(std::string_view bytes) {
   }
 }
 
-bool Http2Stream::pause_request() {
-  is_paused_ = session_.owner().may_wait();
-  return is_paused_;
+void Http2Stream::pause_request() {
+  is_paused_ = true;
+  count_request();
+  session_.has_output();
 }
 
 // Opens the window for the whole message, so that a distant client needs no further round trips.
 void Http2Stream::resume_request(std::size_t bytes) {
   is_paused_ = false;
+  count_request();
   nghttp2_session_consume_stream(session_.handle(), id_, std::exchange(withheld_bytes_, 0));
   const std::size_t window = bytes + session_.context().options.stream_window;
   nghttp2_session_set_local_window_size(
@@ -227,8 +229,10 @@ std::string Http2Stream::user() const { return session_.owner().user(); }
 
 std::shared_ptr<rpc::SendBacklog> Http2Stream::backlog() const { return session_.backlog(); }
 
-rpc::RequestTicket Http2Stream::admit_request(std::size_t bytes, rpc::OverloadClass overload) {
-  return session_.owner().admit_request(bytes, overload);
+void Http2Stream::on_authenticated() { session_.owner().on_authenticated(); }
+
+rpc::RequestTicket Http2Stream::admit_request(std::size_t bytes, RequestKind kind) {
+  return session_.owner().admit_request(bytes, kind);
 }
 
 void Http2Stream::count_unsent() {

@@ -82,9 +82,10 @@ class Http2Stream final : public Exchange {
   void finish(const Headers& trailers) override;
   void respond_only(int status, const Headers& fields) override;
   void reset_call() override;
-  rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) override;
+  void on_authenticated() override;
+  rpc::RequestTicket admit_request(std::size_t bytes, RequestKind kind) override;
   [[nodiscard]] rpc::MemoryOwner memory_owner() const override;
-  [[nodiscard]] bool pause_request() override;
+  void pause_request() override;
   void resume_request(std::size_t bytes) override;
   [[nodiscard]] bool is_input_waiting() const override;
   [[nodiscard]] std::size_t unsent() const override { return queue_.unsent(); }

@@ -207,7 +207,7 @@ std::unique_ptr<Receiver> HttpRouter::begin_page(Exchange& exchange, std::string
   }
   std::string_view query = request.get(":path").substr(path.size());
   query.remove_prefix(query.empty() ? 0 : 1);
-  rpc::RequestTicket ticket = exchange.admit_request(query.size(), rpc::OverloadClass::kExempt);
+  rpc::RequestTicket ticket = exchange.admit_request(query.size(), RequestKind::kOther);
   if (!ticket) {
     answer(exchange, short_page(429, "Too Many Requests\n"));
     return nullptr;

@@ -63,8 +63,18 @@ std::size_t message_size(const rpc::ReplyPart& part) {
   return message != nullptr ? message->bytes.size() : 0;
 }
 
-Bytes json_of(const Bytes& message, const google::protobuf::Message& form) {
-  return Bytes::copy_of(print_json(message.text(), form));
+bool is_shared(const rpc::Message& message) {
+  return message.permit && message.bytes.size() >= kLong;
+}
+
+// Converts a response to JSON. The watchers of a long event share one conversion and its permit.
+Bytes json_of(const rpc::Message& message, const Route& route) {
+  const auto convert = [&] {
+    const std::string json = print_json(message.bytes.text(), *route.response);
+    return Bytes::copy_of(route.method->server_streams ? fmt::format("{{\"result\":{}}}\n", json)
+                                                       : json);
+  };
+  return is_shared(message) ? message.permit->json_of(message.bytes, convert) : convert();
 }
 
 }  // namespace
@@ -149,9 +159,9 @@ class GatewayCall::ConversionQueue final : private rpc::ReplyReceiver {
     }
     call_.call_context_.run_in_background([reply = call_.reply().with_channel(results_),
                                            message = std::get<rpc::Message>(parts_.front()),
-                                           form = call_.route_.response] {
+                                           &route = call_.route_] {
       if (!reply.over()) {
-        reply.send(json_of(message.bytes, *form));
+        reply.send(json_of(message, route));
       }
     });
   }
@@ -196,7 +206,6 @@ GatewayCall::GatewayCall(const CallContext& call_context, Exchange& exchange, co
       splitter_(text_limit(method_, call_context.options)) {
   channel().max_message_bytes =
       std::min(channel().max_message_bytes, call_context.options.max_json_answer_bytes);
-  channel().copies_messages = true;
   begin();
   expect_more(lacks_message());
 }
@@ -215,13 +224,17 @@ void GatewayCall::received(std::string_view bytes) {
   expect_more(splitter_.is_within() || awaits_object());
 }
 
-// Returns the size that an incomplete object may reach, or 0 while it is small.
+// Returns the size that an incomplete object may reach, or 0 while it may still be small. The
+// length of the body says nothing about one message of a stream.
 std::size_t GatewayCall::expected_bytes() const {
-  if (!splitter_.is_within() || splitter_.buffered() < kLong) {
+  if (!splitter_.is_within()) {
+    return 0;
+  }
+  const auto length = parse_integer<std::size_t>(exchange_.request().get("content-length"));
+  if ((!length || method_.client_streams) && splitter_.buffered() < kLong) {
     return 0;
   }
   const std::size_t limit = text_limit(method_, call_context_.options);
-  const auto length = parse_integer<std::size_t>(exchange_.request().get("content-length"));
   return std::min(length.value_or(limit), limit);
 }
 
@@ -266,7 +279,7 @@ void GatewayCall::parse_object(std::string text) {
     pass_parsed(encode_request(text, route_, call_context_.options));
     return;
   }
-  if (rpc::RequestTicket ticket = admit(text.size(), rpc::OverloadClass::kExempt)) {
+  if (rpc::RequestTicket ticket = admit(text.size(), RequestKind::kOther)) {
     long_request_ = std::make_unique<LongRequest>(*this, std::move(text), std::move(ticket));
   }
 }
@@ -308,19 +321,17 @@ void GatewayCall::on_reply(rpc::ReplyPart part) {
 }
 
 void GatewayCall::put_message(rpc::Message message) {
-  const Bytes json = converted_ ? *converted_ : json_of(message.bytes, *route_.response);
-  if (message.permit && json.size() > message.bytes.size()) {
-    message.permit->resize(message.permit->bytes() + json.size() - message.bytes.size());
-  }
+  // A call's own copy of a short message counts as a buffer of its connection.
+  const rpc::Message json{converted_ ? *converted_ : json_of(message, route_),
+                          is_shared(message) ? message.permit : nullptr};
   if (!method_.server_streams) {
-    result_ = rpc::Message{json, std::move(message.permit)};
+    result_ = json;
     return;
   }
   if (!std::exchange(responded_, true)) {
     exchange_.respond(200, head());
   }
-  exchange_.write(rpc::Message{Bytes::copy_of(fmt::format("{{\"result\":{}}}\n", json.text())),
-                               std::move(message.permit)});
+  exchange_.write(json);
 }
 
 void GatewayCall::put_end(const rpc::Status& status) {

@@ -55,14 +55,12 @@ class GatewayCall final : public ServerCall {
 
   void received(std::string_view bytes) override;
   void ended() override;
-  [[nodiscard]] std::size_t buffered() const override {
-    return has_request_permit() ? 0 : splitter_.buffered();
-  }
 
  private:
   class LongRequest;
   class ConversionQueue;
 
+  [[nodiscard]] std::size_t incomplete_bytes() const override { return splitter_.buffered(); }
   void on_reply(rpc::ReplyPart part) override;
   void put_message(rpc::Message message) override;
   void put_end(const rpc::Status& status) override;

@@ -21,12 +21,10 @@ struct HttpOptions {
   // The maximum number of connections to ports that serve only web pages. This limit is separate,
   // so that clients cannot block health checks.
   std::size_t max_page_connections = 256;
-  // The maximum memory of all connections that have sent a request, with their small messages.
-  // Other messages have permits (server/grpc/message_memory.h). New connections get another
-  // quarter.
-  std::size_t max_connection_memory = std::size_t{1} << 30U;
-  // The number of TLS handshakes that one IP address may begin per second.
-  std::uint64_t handshakes_a_second = 500;
+  // The memory for the buffers, small messages and pending reads of all authenticated connections.
+  // Unauthenticated connections get another third (fair_shares.h). Larger messages have permits
+  // (server/grpc/message_memory.h).
+  std::size_t max_connection_memory = std::size_t{768} << 20U;
   // Time within which a request head must be complete. For the first head, this time starts with
   // the connection. For later heads, it starts with their first byte.
   Duration header_deadline = std::chrono::seconds{10};
@@ -47,13 +45,13 @@ struct HttpOptions {
   // The most fields in a request message, including nested ones and the elements of lists. A field
   // of two bytes can need a hundred times as much memory when it is parsed.
   std::size_t max_message_fields = 65'536;
-  // If the pending requests of a client reach the first size, its input waits. At the second size,
-  // its requests are refused. Both leave room for other clients in the queues of the runtime.
+  // If the pending requests of a connection reach the first size, its input waits. At the second
+  // size, its requests are refused. Both leave room for others in the queues of the runtime.
   std::size_t pause_at_pending_bytes = std::size_t{16} << 20U;
   std::size_t max_pending_bytes = std::size_t{48} << 20U;
   // If this many writes keep waiting, further ones are refused (write_queue.h).
   std::size_t max_queued_writes = 2'000;
-  // The maximum size of the pending writes of all clients, also during a burst.
+  // The maximum size of the writes that the member is processing. Further writes wait.
   std::size_t max_write_bytes = std::size_t{64} << 20U;
 
   // ---- HTTP/2 streams
@@ -66,7 +64,7 @@ struct HttpOptions {
   // because clients may cancel all their calls when the server stalls.
   std::uint64_t reset_burst = 10'000;
   std::uint64_t resets_a_second = 200;
-  // A client may send this much of a request without asking. A larger one needs a permit.
+  // A client may send this much of a request before it has a permit.
   std::uint32_t stream_window = 65'535;
   // This window holds several times `max_queued_writes` ordinary writes. Otherwise, the excess
   // would wait in the client, where the server cannot refuse it.

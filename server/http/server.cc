@@ -10,6 +10,7 @@ namespace quorate::http {
 namespace {
 
 constexpr Duration kMaxFlush{500};
+constexpr Duration kFullPortReportInterval = std::chrono::minutes{1};
 
 constexpr std::size_t kBuilderSize = std::size_t{64} << 10U;
 constexpr std::size_t kMinRoom = 1024;
@@ -63,6 +64,7 @@ Server::Server(env::Env& env, HttpOptions options, const rpc::Router& router,
                std::vector<ListenAddress> listen_addresses, Listening listening)
     : env_(env),
       options_(reporting_to(router, std::move(options))),
+      router_(router),
       gateway_(router),
       listen_addresses_(std::move(listen_addresses)),
       listening_(std::move(listening)),
@@ -110,9 +112,11 @@ void Server::work() {
   tasks_.clear();
   wheel_.run(env_.now());
   flush();
-  if (to_flush_.empty()) {
+  if (!closed_.empty()) {
+    std::erase_if(to_flush_, std::mem_fn(&Connection::is_closed));
     closed_.clear();
   }
+  shares_.publish(router_.port_usage());
   actor_->alarm(std::min(wheel_.next(), resumes_at));
   if (draining_ && connections_.empty() && drained_) {
     drain_alarm_.cancel();
@@ -177,26 +181,30 @@ void Server::start_listening() {
 void Server::accept(SessionContext& context, const ListenAddress& listen_address,
                     std::unique_ptr<env::Stream> stream) {
   FairShares& shares = listen_address.serves == HttpRouter::Serves::kPages ? page_shares_ : shares_;
-  if (draining_ || !shares.make_room_for(stream->peer())) {
+  if (draining_) {
     return;
   }
+  if (shares_.is_full() && env_.now() >= next_full_port_report_) {
+    next_full_port_report_ = env_.now() + kFullPortReportInterval;
+    router_.report_full_port(shares_.describe_full_port());
+  }
+  const std::string peer = stream->peer();
   ConnectionOwner& owner = *this;
   auto connection =
       std::make_unique<Connection>(context, owner, shares, std::move(stream), listen_address.layer);
   Connection* key = connection.get();
   connections_.emplace(key, std::move(connection));
-  // This counts the memory of the connection, and makes the actor set its timer for the deadline.
-  flush_later(*key);
+  shares.add(*key, peer, listen_address.uses_tls());
+  actor_->wake();  // sets the actor's timer for the deadline of the connection
 }
 
-// Removes a closed connection, but destroys it only when to_flush_ is empty, because to_flush_ may
-// contain a pointer to it.
+// Removes a closed connection. work() destroys it, because it may still be on the call stack.
 void Server::closed(Connection& connection) {
   const auto found = connections_.find(&connection);
   if (found != connections_.end()) {
     closed_.push_back(std::move(found->second));
     connections_.erase(found);
-    flush_later(connection);
+    actor_->wake();
   }
 }
 

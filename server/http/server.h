@@ -65,6 +65,7 @@ class Server final : private ConnectionOwner {
 
   env::Env& env_;
   const HttpOptions options_;
+  const rpc::Router& router_;
   const Gateway gateway_;
   const std::vector<ListenAddress> listen_addresses_;
   Listening listening_;
@@ -79,14 +80,15 @@ class Server final : private ConnectionOwner {
   FairShares shares_{options_,
                      {options_.max_connections, options_.max_connection_memory},
                      &call_context_.mailbox->memory()};
-  // For ports with only pages.
-  static constexpr std::size_t kPageMemory = std::size_t{16} << 20U;
+  // For ports with only pages. Their connections are usually unauthenticated and get a third.
+  static constexpr std::size_t kPageMemory = std::size_t{24} << 20U;
   FairShares page_shares_{options_, {options_.max_page_connections, kPageMemory}};
   std::unordered_map<Connection*, std::unique_ptr<Connection>> connections_;
   std::vector<Connection*> to_flush_;
   std::vector<std::unique_ptr<Connection>> closed_;
   BytesBuilder builder_;
   std::vector<rpc::ReplyTask> tasks_;
+  Instant next_full_port_report_;
   bool begun_ = false;
   bool draining_ = false;
   std::function<void()> drained_;

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "env/address.h"
+#include "server/http/write_queue.h"
 
 namespace quorate::http {
 namespace {
@@ -46,49 +47,77 @@ ServerCall::~ServerCall() {
 void ServerCall::begin() {
   handler_ = method_.begin(*this);
   QUORATE_ASSERT(handler_ != nullptr);
+  if (authentication_ && authentication_->ok()) {
+    exchange_.on_authenticated();
+  }
+}
+
+void ServerCall::set_authentication(const std::optional<rpc::Status>& status) {
+  authentication_ = status;
+  if (status && status->ok()) {
+    exchange_.on_authenticated();
+  }
+  if (awaited_permit_bytes_ > 0 && !leave_request_queue_) {
+    request_permit(awaited_permit_bytes_);
+  }
 }
 
 // ---- From the client
 
-rpc::RequestTicket ServerCall::admit(std::size_t bytes, rpc::OverloadClass overload) {
-  rpc::RequestTicket ticket = exchange_.admit_request(bytes, overload);
+rpc::RequestTicket ServerCall::admit(std::size_t bytes, RequestKind kind) {
+  rpc::RequestTicket ticket = exchange_.admit_request(bytes, kind);
   if (!ticket) {
     fail(too_many_requests());
   }
   return ticket;
 }
 
-bool ServerCall::pass_message(std::string_view message) {
-  if (has_ended_) {
-    return false;
-  }
-  if (!method_.client_streams && delivered_messages_ > 0) {
-    fail({rpc::Code::kInternal,
-          fmt::format("{} accepts one message, but the client sent more", method_.path)});
-    return false;
-  }
-  ticket_ = admit(message.size(), method_.overload);
-  if (!ticket_) {
-    return false;
-  }
-  // A write keeps its permit until it is applied, so that large writes wait instead of filling the
-  // queue of writes. Other requests may wait for their client, and must not keep it for so long.
-  if (rpc::Permit permit = std::move(received_permit_);
-      permit && method_.overload == rpc::OverloadClass::kLimited) {
-    ticket_->permit = std::move(permit);
-  }
-  ++delivered_messages_;
-  rpc::MethodCounts::add(method_.counts->messages_received, 1);
-  rpc::MethodCounts::add(method_.counts->bytes_received, message.size());
-  handler_->on_message(message);
-  if (method_.client_streams) {
-    ticket_.reset();  // an idle stream has no pending request
+bool ServerCall::readmit_as_read() {
+  if (!has_ended_) {
+    ticket_ = admit(ticket_->bytes() - kRequestOverhead, RequestKind::kOther);
   }
   return !has_ended_;
 }
 
-void ServerCall::pass_end() {
+void ServerCall::pass_message(std::string_view message) {
   if (has_ended_) {
+    return;
+  }
+  if (!method_.client_streams && delivered_messages_ > 0) {
+    fail({rpc::Code::kInternal,
+          fmt::format("{} accepts one message, but the client sent more", method_.path)});
+    return;
+  }
+  // A write keeps its permit until it is applied. Other requests may wait for their client, and
+  // must not keep it for so long.
+  rpc::Permit permit = std::move(received_permit_);
+  RequestKind kind = permit ? RequestKind::kWriteWithPermit : RequestKind::kWrite;
+  if (method_.overload == rpc::OverloadClass::kExempt) {
+    kind = RequestKind::kOther;
+    permit = nullptr;
+  }
+  ticket_ = admit(message.size(), kind);
+  if (!ticket_) {
+    return;
+  }
+  ticket_->permit = std::move(permit);
+  ++delivered_messages_;
+  rpc::MethodCounts::add(method_.counts->messages_received, 1);
+  rpc::MethodCounts::add(method_.counts->bytes_received, message.size());
+  if (ticket_->needs_permit) {
+    QUORATE_ASSERT(!method_.client_streams);
+    waiting_write_ = Bytes::copy_of(message);
+    request_permit(ticket_->bytes());
+    return;
+  }
+  handler_->on_message(message);
+  if (method_.client_streams) {
+    ticket_.reset();  // an idle stream has no pending request
+  }
+}
+
+void ServerCall::pass_end() {
+  if (has_ended_ || waiting_write_) {  // the handler of a write needs only its message
     return;
   }
   if (!method_.client_streams && delivered_messages_ == 0) {
@@ -113,33 +142,58 @@ void ServerCall::expect_more(bool expected) {
 
 void ServerCall::on_body(std::size_t received, std::size_t message_bytes) {
   received_since_check_ += received;
-  if (message_bytes <= call_context_.options.stream_window || has_ended_ || request_permit_ ||
-      leave_request_queue_) {
+  if (call_context_.mailbox->memory().needs_permit(message_bytes) && !has_ended_ &&
+      !request_permit_ && awaited_permit_bytes_ == 0) {
+    request_permit(message_bytes);
+  }
+}
+
+std::size_t ServerCall::buffered() const {
+  return (request_permit_ ? 0 : incomplete_bytes()) + (waiting_write_ ? waiting_write_->size() : 0);
+}
+
+// Acquires a permit for the current request, or pauses the request until it can get one.
+void ServerCall::request_permit(std::size_t bytes) {
+  awaited_permit_bytes_ = bytes;
+  if (!authentication_) {
+    exchange_.pause_request();
+    return;
+  }
+  if (!authentication_->ok()) {
+    fail(*authentication_);
     return;
   }
   rpc::MemoryQueue& queue = call_context_.mailbox->memory().requests();
-  if (rpc::Permit permit = queue.try_acquire(channel_->owner, message_bytes)) {
+  if (rpc::Permit permit = queue.try_acquire(channel_->owner, bytes)) {
     on_request_permit(std::move(permit));
-    return;
-  }
-  if (!exchange_.pause_request()) {
-    fail(too_many_requests());
     return;
   }
   const auto on_granted = [this, channel = channel_,
                            mailbox = call_context_.mailbox](const rpc::Permit& permit) {
     mailbox->put({channel, [this, permit] {
-                    if (leave_request_queue_) {  // otherwise, the message is complete already
+                    if (awaited_permit_bytes_ == permit->bytes()) {  // otherwise it came too late
                       on_request_permit(permit);
                     }
                   }});
   };
-  leave_request_queue_ = queue.acquire(channel_->owner, message_bytes, on_granted);
+  leave_request_queue_ = queue.acquire(channel_->owner, bytes, on_granted);
+  exchange_.pause_request();
+}
+
+void ServerCall::stop_waiting() {
+  awaited_permit_bytes_ = 0;
+  if (leave_request_queue_) {
+    std::exchange(leave_request_queue_, nullptr)();
+  }
 }
 
 void ServerCall::on_request_permit(rpc::Permit permit) {
-  if (leave_request_queue_) {
-    std::exchange(leave_request_queue_, nullptr)();
+  stop_waiting();
+  if (const std::optional<Bytes> write = std::exchange(waiting_write_, std::nullopt)) {
+    ticket_->permit = std::move(permit);
+    handler_->on_message(write->text());
+    exchange_.resume_request(0);
+    return;
   }
   request_permit_ = std::move(permit);
   received_since_check_ = 0;
@@ -152,11 +206,9 @@ void ServerCall::on_request_permit(rpc::Permit permit) {
 
 void ServerCall::on_message_received() {
   received_permit_ = std::move(request_permit_);
-  if (leave_request_queue_) {
-    std::exchange(leave_request_queue_, nullptr)();
-    if (!has_ended_) {
-      exchange_.resume_request(0);
-    }
+  if (awaited_permit_bytes_ > 0) {  // the whole message has fit into the window of its stream
+    stop_waiting();
+    exchange_.resume_request(0);
   }
 }
 
@@ -258,7 +310,6 @@ void ServerCall::set_stall_timer() {
   call_context_.wheel.set(stall_timer_, call_context_.now() + channel_->check_interval());
 }
 
-// The address and the user are those by which FairShares tells clients apart.
 std::string ServerCall::client_name() const {
   const std::string address = env::without_port(exchange_.peer());
   const std::string user = exchange_.user();
@@ -306,7 +357,9 @@ void ServerCall::end(rpc::Code code) {
   }
   channel_->end();
   ticket_.reset();
-  on_message_received();
+  stop_waiting();
+  waiting_write_.reset();
+  request_permit_.reset();
   received_permit_.reset();
   deadline_alarm_.cancel();
   request_timer_.cancel();

@@ -39,9 +39,12 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   void send(const Bytes& message) final { send_message(rpc::Message{message}); }
   void finish(const rpc::Status& status) final;
   void on_end(std::function<void(rpc::Code)> callback) final;
+  void set_authentication(const std::optional<rpc::Status>& status) final;
+  [[nodiscard]] bool readmit_as_read() final;
 
   // ---- Receiver
 
+  [[nodiscard]] std::size_t buffered() const final;
   void on_sent() final;
   void lost() override;
 
@@ -50,9 +53,9 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   // function last.
   void begin();
   // Returns a ticket for a message of this size, or ends the call and returns null.
-  rpc::RequestTicket admit(std::size_t bytes, rpc::OverloadClass overload);
-  // Passes one message of the client to the handler. Returns false if the call is over.
-  bool pass_message(std::string_view message);
+  rpc::RequestTicket admit(std::size_t bytes, RequestKind kind);
+  // Passes one message of the client to the handler. A write may first wait for a permit.
+  void pass_message(std::string_view message);
   // Notifies the handler that the client has sent its last message.
   void pass_end();
   // Ends the call because of an error of the client or an exceeded limit.
@@ -67,8 +70,7 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   // Options::body_deadline.
   void expect_more(bool expected);
   // Records that `received` bytes have arrived, and that a message of about `message_bytes` is
-  // still incomplete; 0 means none. A message that exceeds the window of a stream waits for a
-  // permit.
+  // still incomplete; 0 means none. A message that isn't small waits for a permit.
   void on_body(std::size_t received, std::size_t message_bytes);
   // Records that the message is complete. pass_message() takes over its permit.
   void on_message_received();
@@ -77,6 +79,8 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   void on_reply(rpc::ReplyPart part) override;
   [[nodiscard]] rpc::ReplyChannel& channel() { return *channel_; }
 
+  // Returns the size of the buffer for the incomplete message.
+  [[nodiscard]] virtual std::size_t incomplete_bytes() const = 0;
   // These functions write the response in the format of the derived class.
   virtual void put_message(rpc::Message message) = 0;
   virtual void put_end(const rpc::Status& status) = 0;
@@ -90,6 +94,8 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   void set_stall_timer() final;
   [[nodiscard]] std::string client_name() const final;
   void check_progress();
+  void request_permit(std::size_t bytes);
+  void stop_waiting();
   void on_request_permit(rpc::Permit permit);
   void check_request(Instant now);
   void end(rpc::Code code);
@@ -97,9 +103,13 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   rpc::Metadata metadata_;
   Instant began_ = kNever;  // kNever if durations are not measured
   std::shared_ptr<rpc::ReplyChannel> channel_ = std::make_shared<rpc::ReplyChannel>();
-  rpc::RequestTicket ticket_;  // of the current message
-  // For a large request: its place in the queue, or its permit, and the progress of its client.
+  rpc::RequestTicket ticket_;                                  // of the current message
+  std::optional<rpc::Status> authentication_ = rpc::Status{};  // see set_authentication()
+  // A request that needs a permit first waits until its authentication is known, then in the queue
+  // for permits. With the permit, the rest of the request must arrive at a minimum rate.
+  std::size_t awaited_permit_bytes_ = 0;  // 0 unless the request is waiting
   rpc::MemoryQueue::Withdraw leave_request_queue_;
+  std::optional<Bytes> waiting_write_;  // the request, if it is already complete
   rpc::Permit request_permit_;
   rpc::Permit received_permit_;  // from the end of the message until pass_message()
   int excused_checks_ = 0;

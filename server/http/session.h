@@ -42,8 +42,6 @@ class SessionOwner {
   virtual void has_output() = 0;
   // Confirms that the client speaks the protocol. This stops the deadline for the first request.
   virtual void confirm_protocol() = 0;
-  // Reports that the head of a request is complete.
-  virtual void on_request() = 0;
   // Closes the connection without sending more output.
   virtual void cut_off(rpc::CutOff why) = 0;
   // Returns whether output is still unsent and the client has read some of it since the last call.
@@ -51,12 +49,11 @@ class SessionOwner {
   virtual bool client_is_reading() = 0;
   // Resumes (true) or pauses (false) reading from the socket.
   virtual void want(bool more) = 0;
-  // Returns whether the client uses so little memory that a further request of it may wait.
-  [[nodiscard]] virtual bool may_wait() const = 0;
-  // These three functions are those of Exchange.
+  // These four functions are those of Exchange.
+  virtual void on_authenticated() = 0;
   [[nodiscard]] virtual bool is_input_waiting() const = 0;
   [[nodiscard]] virtual rpc::MemoryOwner memory_owner() const = 0;
-  virtual rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) = 0;
+  virtual rpc::RequestTicket admit_request(std::size_t bytes, RequestKind kind) = 0;
   [[nodiscard]] virtual std::string peer() const = 0;
   // Returns the user that the client's certificate names, or an empty string.
   [[nodiscard]] virtual std::string user() const = 0;
@@ -78,8 +75,6 @@ class Session {
   // Returns whether the connection should continue to read although too much output is unsent. The
   // session must then itself limit the output that the new input causes.
   [[nodiscard]] virtual bool reads_while_full() const { return false; }
-  // Returns the approximate memory of an idle session.
-  [[nodiscard]] virtual std::size_t fixed_memory() const = 0;
   // Returns the approximate memory of the requests and unsent responses that have no permit.
   [[nodiscard]] virtual std::size_t memory() const = 0;
   // Returns whether the session has ended. The connection closes when all output is sent.

@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -38,6 +39,8 @@ struct Seen {
   int half_closed = 0;
   int pages = 0;
   int grants = 0;
+  rpc::Call* last_call = nullptr;
+  std::optional<rpc::Status> authentication = rpc::Status{};  // of further calls
 };
 
 // Answers each keepalive with its id; id 0 ends the call.
@@ -145,6 +148,13 @@ class World {
                  [this](rpc::Call& call) { return std::make_unique<EchoStream>(call, seen); }});
     router_.add({"/etcdserverpb.Watch/Watch",
                  [this](rpc::Call& call) { return std::make_unique<EventStream>(call, seen); }});
+    router_.intercept([this](const rpc::Method& method) {
+      return [this, method](rpc::Call& call) {
+        seen.last_call = &call;
+        call.set_authentication(seen.authentication);
+        return method.begin(call);
+      };
+    });
     router_.add_page("/health", [this](const rpc::PageRequest& request, const rpc::Reply& reply) {
       ++seen.pages;
       reply.send_page({200, "text/plain; charset=utf-8", "well " + request.query});
@@ -221,21 +231,19 @@ class Client : public SessionOwner {
       std::make_shared<rpc::PendingRequest>(std::make_shared<std::atomic<std::size_t>>(), 1);
   bool is_cut = false;
   bool reads_slowly = false;
-  bool has_memory = true;
+  bool is_authenticated = false;
   bool has_waiting_input = false;
   bool is_greeted = false;
   bool is_wanted = true;
 
  private:
-  rpc::RequestTicket admit_request(std::size_t /*bytes*/,
-                                   rpc::OverloadClass /*overload*/) override {
+  rpc::RequestTicket admit_request(std::size_t /*bytes*/, RequestKind /*kind*/) override {
     return ticket;
   }
   void has_output() override {}
   void confirm_protocol() override { is_greeted = true; }
-  void on_request() override {}
+  void on_authenticated() override { is_authenticated = true; }
   void cut_off(rpc::CutOff /*why*/) override { is_cut = true; }
-  [[nodiscard]] bool may_wait() const override { return has_memory; }
   [[nodiscard]] bool is_input_waiting() const override { return has_waiting_input; }
   [[nodiscard]] rpc::MemoryOwner memory_owner() const override { return {1, 1}; }
   bool client_is_reading() override { return reads_slowly; }

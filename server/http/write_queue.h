@@ -6,6 +6,9 @@
 // leader is, they wait in the second. The length of the queue is the sum of both. Input that still
 // waits is not parsed yet, so its writes cannot be counted. Instead, this class counts how many
 // other writes it has accepted between the arrival of a write and its turn.
+//
+// Half of the queue's memory is for writes with a permit (server/grpc/message_memory.h). A write
+// without a permit uses the other half, or waits for a permit if that half is full.
 #pragma once
 
 #include <atomic>
@@ -19,6 +22,9 @@
 
 namespace quorate::http {
 
+// The approximate memory of a pending request without its message.
+inline constexpr std::size_t kRequestOverhead = 1024;
+
 // The sums over pending requests. The requests can end on any thread, also after the server.
 struct PendingTotals {
   using Total = std::atomic<std::size_t>;
@@ -27,25 +33,31 @@ struct PendingTotals {
   std::shared_ptr<Total> writes = std::make_shared<Total>(0);
 };
 
+struct ArrivedWrite {
+  std::size_t bytes = 0;
+  std::uint64_t arrival = 0;  // the value of WriteQueue::accepted() when the write arrived
+  bool has_permit = false;
+};
+
 class WriteQueue {
  public:
   explicit WriteQueue(const HttpOptions& options) : options_(options) {}
 
   // Returns the number of writes that were accepted so far.
   [[nodiscard]] std::uint64_t accepted() const { return accepted_; }
-  // Counts a write as pending, also in `client`, until the last copy of the ticket is destroyed.
-  // Returns null if the write is refused. `arrival` is the value of accepted() at its arrival.
-  [[nodiscard]] rpc::RequestTicket admit(const PendingTotals& client, std::size_t bytes,
-                                         std::uint64_t arrival, Instant now);
+  // Counts a write as pending, also for its connection, until the last copy of the ticket is
+  // destroyed. Returns null if the write is refused. The ticket says whether it needs a permit.
+  [[nodiscard]] rpc::RequestTicket admit(const PendingTotals& connection, const ArrivedWrite& write,
+                                         Instant now);
   // Ends the overload if few writes are pending. Requires: no input waits for its turn.
   void on_input_drained();
 
  private:
-  bool refuses(const PendingTotals& client, std::uint64_t ahead_in_input, Instant now);
+  bool refuses(const PendingTotals& connection, std::uint64_t ahead_in_input, Instant now);
   [[nodiscard]] bool has_few_writes(const PendingTotals& totals) const;
 
   const HttpOptions& options_;
-  PendingTotals pending_;  // the writes of all clients
+  PendingTotals pending_;  // the number of all writes, and the bytes of those without a permit
   std::uint64_t accepted_ = 0;
   // The first and the last time at which a write of the current burst has found a long queue.
   Instant long_since_ = kNever;

@@ -22,7 +22,7 @@ class WriteQueueTest : public ::testing::Test {
     for (int ms = 0; ms < duration_ms; ++ms, now += std::chrono::milliseconds{1}) {
       input.insert(input.end(), static_cast<std::size_t>(rates.arrivals), queue.accepted());
       for (int accepted = 0; accepted < rates.loop && !input.empty(); input.pop_front()) {
-        if (auto ticket = queue.admit(busy_client, 1500, input.front(), now)) {
+        if (auto ticket = queue.admit(busy_client, {1500, input.front()}, now)) {
           tickets.push_back(ticket);
           ++accepted;
         } else {
@@ -37,7 +37,7 @@ class WriteQueueTest : public ::testing::Test {
       }
     }
   }
-  bool admits_another_client() { return queue.admit({}, 1, queue.accepted(), now) != nullptr; }
+  bool admits_another_client() { return queue.admit({}, {1, queue.accepted()}, now) != nullptr; }
 
   HttpOptions options;
   WriteQueue queue{options};
@@ -81,11 +81,18 @@ TEST_F(WriteQueueTest, RepeatedBurstsAreAccepted) {
   }
 }
 
-TEST_F(WriteQueueTest, TheMemoryIsLimitedEvenDuringABurst) {
-  auto ticket = queue.admit(busy_client, options.max_write_bytes, 0, now);
-  EXPECT_FALSE(admits_another_client());
-  ticket.reset();
-  EXPECT_TRUE(admits_another_client());
+TEST_F(WriteQueueTest, WritesWithoutAPermitUseHalfOfTheMemoryAndThenNeedOne) {
+  const auto needs_permit = [this](bool has_permit) {
+    return queue.admit({}, {1, queue.accepted(), has_permit}, now)->needs_permit;
+  };
+  const auto with_permit = queue.admit(busy_client, {options.max_write_bytes, 0, true}, now);
+  EXPECT_FALSE(needs_permit(false));
+  auto without_permit = queue.admit(busy_client, {options.max_write_bytes / 2}, now);
+  const auto waiting = queue.admit(busy_client, {options.max_write_bytes / 2}, now);
+  EXPECT_TRUE(needs_permit(false));
+  EXPECT_FALSE(needs_permit(true));
+  without_permit.reset();
+  EXPECT_FALSE(needs_permit(false));
 }
 
 }  // namespace

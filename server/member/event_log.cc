@@ -84,7 +84,9 @@ void EventLog::publishing_failed(const rpc::Status& status, bool is_expected) {
   log_.write(severity, "cannot publish this member yet", Logger::Fields{{"error", status.message}});
 }
 
-void EventLog::observe_calls(const rpc::Router& router) {
+void EventLog::observe(rpc::Router& router) {
+  router.observe_cut_offs(std::bind_front(&EventLog::cut_off, this));
+  router.observe_full_port(std::bind_front(&EventLog::full_port, this));
   for (const auto& [path, method] : router.methods()) {
     method.counts->on_failure = [this, name = path](const rpc::Call& call,
                                                     const rpc::Status& status) {
@@ -174,6 +176,15 @@ void EventLog::cut_off(const std::string& client, rpc::CutOff why) {
              "closed a connection or a call of a client",
              std::vector<LogField>{
                  {"remote-addr", client}, {"reason", text.name}, {"error", text.explanation}});
+}
+
+void EventLog::full_port(const rpc::FullPort& port) {
+  log_.warn(
+      "client connection limit reached; look for a connection leak at the top address, or raise "
+      "--memory-budget or --max-connections",
+      {{"limit", port.limit},
+       {"top-address", port.top_address},
+       {"top-address-connections", port.top_connections}});
 }
 
 void EventLog::anonymous_call_refused() {

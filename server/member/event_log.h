@@ -43,15 +43,15 @@ class EventLog {
   void stores_differ(NodeId other, bool is_undecidable);
   void damaged_store_is_kept(const std::string& why);
   void publishing_failed(const rpc::Status& status, bool is_expected);
-  // Logs the failed calls of all methods at the debug level. Requires: no call has started yet.
-  void observe_calls(const rpc::Router& router);
+  // Logs the events of the client port, and failed calls at the debug level. Requires: the port
+  // isn't open yet.
+  void observe(rpc::Router& router);
   void leader_change(NodeId leader, Term term);
   void slow_operation(const SlowOperation& slow);
   // These two functions log the beginning or the end of a shortage.
   void low_space(const ServeOptions& options, bool is_low, std::uint64_t free_bytes);
   void low_memory(const ServeOptions& options, bool is_low, std::uint64_t index_bytes);
   void slow_client(const std::string& client, std::size_t bytes, std::size_t waiting);
-  void cut_off(const std::string& client, rpc::CutOff why);
   void anonymous_call_refused();
   void rejected_connection(const std::string& peer, const std::string& reason);
   void plain_text_connection(const std::string& peer);
@@ -59,6 +59,9 @@ class EventLog {
   void certificate_expiring(const tls::Expiry& expiry);
 
  private:
+  void cut_off(const std::string& client, rpc::CutOff why);
+  void full_port(const rpc::FullPort& port);
+
   env::Env& env_;
   Logger& log_;
   LogLimit slow_operations_;

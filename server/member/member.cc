@@ -278,8 +278,7 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
   parts.guard.on_store_change = parts.on_store_change;
   services_ = std::make_unique<Services>(env_, loop_, *backend_, settings, parts);
   services_->add_to(router_);
-  events_.observe_calls(router_);
-  router_.observe_cut_offs(std::bind_front(&EventLog::cut_off, &events_));
+  events_.observe(router_);
   if (trace) {
     trace_calls(router_, env_, config_.self, trace);
   }

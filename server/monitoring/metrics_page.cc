@@ -113,6 +113,32 @@ void add_log_metrics(PrometheusWriter& text, const DroppedLines& dropped) {
                "Audit records that a blocked or failing output has lost.", dropped.audit_records);
 }
 
+void add_client_port(PrometheusWriter& text, const rpc::Router& router) {
+  const rpc::PortUsage& usage = router.port_usage();
+  const auto add_groups = [&](const auto field) {
+    text.add(static_cast<double>(usage.authenticated.*field), label("state", "authenticated"));
+    text.add(static_cast<double>(usage.unauthenticated.*field), label("state", "unauthenticated"));
+  };
+  text.begin("quorate_client_connections", MetricKind::kGauge,
+             "Open client connections, excluding the metrics port.");
+  add_groups(&rpc::PortUsage::Group::connections);
+  text.gauge("quorate_client_connections_limit", "The maximum number of client connections.",
+             usage.max_connections.load());
+  text.begin("quorate_client_buffer_bytes", MetricKind::kGauge,
+             "Memory in the buffers and pending reads of client connections.");
+  add_groups(&rpc::PortUsage::Group::memory);
+
+  const rpc::MessageMemory& memory = *router.message_memory();
+  text.gauge("quorate_requests_granted_bytes", "Memory granted to large requests.",
+             memory.requests().granted());
+  text.gauge("quorate_requests_waiting", "Requests that wait for memory.",
+             memory.requests().waiting());
+  text.gauge("quorate_responses_granted_bytes", "Memory granted to large responses.",
+             memory.granted_to_responses());
+  text.gauge("quorate_responses_waiting", "Responses that wait for memory.",
+             memory.waiting_responses());
+}
+
 void add_cut_offs(PrometheusWriter& text, const rpc::Router& router) {
   text.begin("quorate_clients_cut_off_total", MetricKind::kCounter,
              "Connections and slow calls that the member has closed, by reason.");
@@ -489,10 +515,7 @@ std::string write_page(const Sources& from, const Status& raft_status,
   text.untyped("etcd_server_snapshot_apply_in_progress_total",
                "Always 0, because this page waits while a snapshot is being applied.", 0);
   text.gauge("etcd_disk_defrag_inflight", "Running defragmentations.", from.defragmenter.running());
-  text.gauge("quorate_responses_waiting", "Responses that wait for memory.",
-             from.router.message_memory()->waiting_responses());
-  text.gauge("quorate_requests_waiting", "Large requests that wait for memory.",
-             from.router.message_memory()->requests().waiting());
+  add_client_port(text, from.router);
   add_cut_offs(text, from.router);
   add_promotions(text, from.router);
   add_calls(text, from.router, from.calls.versions());

@@ -94,7 +94,10 @@ void txn(ServiceContext& context, LongReads* long_reads, rpc::Call& call,
     return;
   }
   if (kv::only_reads(request)) {
-    start_read(context, *long_reads, message, std::move(identity), answer.untyped());
+    // A read can wait for a slow client indefinitely, so it must not stay in the write queue.
+    if (call.readmit_as_read()) {
+      start_read(context, *long_reads, message, std::move(identity), call.reply());
+    }
     return;
   }
   propose_write(context, *long_reads, identity, request, answer.untyped());

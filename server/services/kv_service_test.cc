@@ -425,13 +425,23 @@ class LargeResponses : public KvServiceTest {
     auto call = std::make_unique<TestCall>("", memory);
     call->read_slowly();
     limited.find("/etcdserverpb.KV/Txn")->begin(*call)->on_message(rpc::encode(request).text());
-    env.run_helpers();
-    env.turn();
+    run();
+    return call;
+  }
+  std::unique_ptr<TestCall> begin_list(const std::string& first, const std::string& end,
+                                       rpc::ConnectionId connection) {
+    pb::RangeRequest request;
+    request.set_key(first);
+    request.set_range_end(end);
+    auto call = std::make_unique<TestCall>("", memory);
+    call->set_connection(connection);
+    limited.find("/etcdserverpb.KV/Range")->begin(*call)->on_message(rpc::encode(request).text());
     return call;
   }
   void run() {
     env.run_helpers();
     env.turn();
+    env.run_helpers();
   }
   // Compacts a deletion of all keys, and returns how many of them the index still has.
   std::size_t keys_after_a_compaction() {
@@ -484,14 +494,55 @@ TEST_F(LargeResponses, OfABurstAllWait) {
   }
 }
 
-TEST_F(LargeResponses, OfDifferentClientsAreReadInTurns) {
+TEST_F(LargeResponses, DoNotDelayTheSmallListOfAnotherConnection) {
+  for (int i = 0; i < 100; ++i) {
+    put("x" + std::to_string(i), "v");
+  }
+  const auto large = begin_list("large", "", 1);
+  const auto small = begin_list("x", "y", 2);
+  ASSERT_FALSE(small->is_finished()) << "the list is too long for the applier";
+  env.turn();
+  env.turn();
+  EXPECT_EQ(small->answered<pb::RangeResponse>().response.kvs_size(), 100);
+  EXPECT_FALSE(large->is_finished());
+  EXPECT_EQ(env.run_helpers(), 1);
+  EXPECT_TRUE(large->is_finished());
+}
+
+TEST_F(LargeResponses, AndColdReadsHaveSeparateThreads) {
+  std::vector<std::unique_ptr<TestCall>> large;
+  const auto roomy =
+      std::make_shared<rpc::MessageMemory>(rpc::MessageLimits{.ordinary_bytes = 400'000});
   pb::RangeRequest request;
   request.set_key("large");
-  std::vector<std::unique_ptr<TestCall>> calls;
-  for (const rpc::ClientId client : {1U, 1U, 1U, 2U}) {
-    TestCall& call = *calls.emplace_back(std::make_unique<TestCall>("", memory));
-    call.set_client(client);
+  for (int i = 0; i < 20; ++i) {
+    TestCall& call = *large.emplace_back(std::make_unique<TestCall>("", roomy));
     limited.find("/etcdserverpb.KV/Range")->begin(call)->on_message(rpc::encode(request).text());
+    env.turn();
+  }
+  EXPECT_EQ(env.run_helpers(), context.settings.long_reads.large_readers);
+}
+
+TEST_F(LargeResponses, ATransactionThatOnlyReadsLeavesTheWriteQueue) {
+  EXPECT_TRUE(read("missing")->is_readmitted);
+  EXPECT_FALSE(read("missing", /*writes=*/true)->is_readmitted);
+}
+
+TEST_F(LargeResponses, ATransactionStaysParsedOnlyWithAPermit) {
+  rpc::MemoryQueue& ordinary = memory->responses(1);
+  rpc::Permit first = ordinary.try_acquire({100}, memory->limits().ordinary_memory / 2);
+  const rpc::Permit second = ordinary.try_acquire({101}, memory->limits().ordinary_memory / 2);
+  const auto waiting = read("large");
+  EXPECT_EQ(ordinary.waiting(), 1U);
+  first.reset();
+  run();
+  EXPECT_TRUE(end_of(waiting).ok());
+}
+
+TEST_F(LargeResponses, OfDifferentConnectionsAreReadInTurns) {
+  std::vector<std::unique_ptr<TestCall>> calls;
+  for (const rpc::ConnectionId connection : {1U, 1U, 1U, 2U}) {
+    calls.push_back(begin_list("large", "", connection));
   }
   run();
   run();

@@ -40,6 +40,7 @@ LongReads::LongReads(env::Env& env, ServiceContext& context)
 
 void LongReads::end_actor() {
   short_readers_.end();
+  large_readers_.end();
   actor_->end();
 }
 
@@ -96,8 +97,8 @@ void LongReads::turn() {
 }
 
 void LongReads::enqueue(LongRead read) {
-  const auto own = std::ranges::find(new_reads_, read.reply.client(), [](const auto& queue) {
-    return queue.front().reply.client();
+  const auto own = std::ranges::find(new_reads_, read.reply.connection(), [](const auto& queue) {
+    return queue.front().reply.connection();
   });
   (own != new_reads_.end() ? *own : new_reads_.emplace_back()).push_back(std::move(read));
 }
@@ -157,18 +158,16 @@ void LongReads::begin(LongRead read) {
   }
   const std::size_t bytes = max_encoded_size(read.outcome.response);
   if (reply.try_reserve(bytes, read.permit)) {
-    answer(read);
+    if (reply.memory().is_large(bytes)) {  // the permits bound the queue of this pool
+      large_readers_.run([this, read = std::move(read)] { answer(read); });
+    } else {
+      answer(read);
+    }
     return;
   }
   // A waiting write forgets its keys, because many such lists would exhaust the memory.
   for (auto& [reader, initial] : initial_states) {
     *reader = std::move(initial);
-  }
-  // It waits only for other clients, so it must not hold up further requests. But it still holds
-  // a view, so very many of them must.
-  constexpr std::size_t kMaxUncountedWrites = 1000;
-  if (!read.repeat && expiries_.size() < kMaxUncountedWrites) {
-    reply.release_ticket();
   }
   reply.reserve(bytes, put_aside(std::move(read)));
 }
@@ -179,6 +178,12 @@ std::function<void(rpc::Permit)> LongReads::put_aside(LongRead read) {
     return std::move(read.repeat);
   }
   if (!read.expiring) {
+    // The write has been applied, so it must not hold up further writes. But it still holds a view,
+    // so very many of them must.
+    constexpr std::size_t kMaxUncountedWrites = 1000;
+    if (expiries_.size() < kMaxUncountedWrites) {
+      read.reply.release_ticket();
+    }
     read.expiring = std::make_shared<const rpc::Reply>(read.reply);
     const Duration stall_timeout = read.reply.memory().limits().stall_timeout;
     expiries_.emplace_back(env_.now() + kTimeoutsUntilExpiry * stall_timeout, read.expiring);
@@ -206,6 +211,9 @@ void LongReads::expire_responses() {
 
 // Reads the unread pairs, and ends the call. Requires: the keys are found.
 void LongReads::answer(const LongRead& read) const {
+  if (read.reply.over()) {
+    return;
+  }
   const std::size_t capacity = max_encoded_size(read.outcome.response);
   if (capacity > read.reply.memory().limits().large_memory) {
     env_.release_memory();  // the allocator may still hold the previous huge response

@@ -7,8 +7,9 @@
 // must wait is dropped, and executed again later. A write cannot be repeated, so its response
 // expires.
 //
-// The applier also passes on short reads whose values are not cached. They spend their time waiting
-// for the disk, so a pool of threads answers several of them at a time, beside the long ones.
+// The actor finds the keys and builds ordinary responses. Two thread pools keep the extremes from
+// delaying them and each other: one builds large responses, and one answers short reads whose
+// values aren't cached, which spend their time waiting for the disk.
 #pragma once
 
 #include <cstddef>
@@ -65,10 +66,11 @@ class LongReads {
   ServiceContext& context_;
   const LongReadLimits& limits_ = context_.settings.long_reads;
   env::Mailbox<LongRead> mailbox_;
-  std::deque<std::deque<LongRead>> new_reads_;  // one queue for each client, which take turns
+  std::deque<std::deque<LongRead>> new_reads_;  // one queue per connection; they take turns
   std::deque<LongRead> undecided_;
   std::deque<std::pair<Instant, std::weak_ptr<const rpc::Reply>>> expiries_;  // the earliest first
   ActorPool short_readers_{env_, "short reads", limits_.short_readers};
+  ActorPool large_readers_{env_, "large reads", limits_.large_readers};
   std::unique_ptr<env::Actor> actor_;
 };
 

@@ -1,7 +1,7 @@
 #include "server/services/read_call.h"
 
 #include <algorithm>
-#include <type_traits>
+#include <memory>
 #include <utility>
 #include <variant>
 
@@ -26,14 +26,61 @@ bool is_serializable(const pb::TxnRequest& message) {
          std::ranges::all_of(message.failure(), serializable);
 }
 
-template <class Request>
-class ReadCall : public std::enable_shared_from_this<ReadCall<Request>> {
+// A range waits in its parsed form, which is hardly larger than its encoding.
+class WaitingRange {
  public:
-  ReadCall(ServiceContext& context, LongReads& long_reads, Request message, bool is_serializable,
-           std::shared_ptr<const ClientIdentity> identity, rpc::Reply reply)
+  static constexpr const char* kName = "read-only range ";
+
+  explicit WaitingRange(const pb::RangeRequest& message) : message_(message) {}
+  [[nodiscard]] const pb::RangeRequest* parse() const { return &message_; }
+  [[nodiscard]] static std::size_t parsed_bytes(const rpc::MessageLimits& /*limits*/) { return 0; }
+
+ private:
+  const pb::RangeRequest message_;
+};
+
+// A parsed transaction can be fifty times as large as the encoding that its ticket counts. So it
+// waits in encoded form, and needs a permit to stay parsed.
+class WaitingTxn {
+ public:
+  static constexpr const char* kName = "read-only txn ";
+
+  explicit WaitingTxn(const pb::TxnRequest& message) : encoded_(rpc::encode(message)) {}
+  [[nodiscard]] std::shared_ptr<const pb::TxnRequest> parse() const {
+    auto message = std::make_shared<pb::TxnRequest>();
+    const bool is_valid = rpc::decode(encoded_.text(), *message);
+    QUORATE_ASSERT(is_valid);
+    return message;
+  }
+  // Returns the size of that permit. A longer encoding has longer strings rather than more fields.
+  [[nodiscard]] std::size_t parsed_bytes(const rpc::MessageLimits& limits) const {
+    constexpr std::size_t kGrowth = 50;
+    return limits.small_bytes + encoded_.size() +
+           kGrowth * std::min(encoded_.size(), limits.small_bytes);
+  }
+
+ private:
+  const Bytes encoded_;
+};
+
+Result<kv::StoreOutcome> read(kv::Store& store, const kv::Caller& caller,
+                              const pb::RangeRequest& message) {
+  return store.range(caller, to_request(message), store.keys().limits().read_budget);
+}
+
+Result<kv::StoreOutcome> read(kv::Store& store, const kv::Caller& caller,
+                              const pb::TxnRequest& message) {
+  return store.read(caller, to_request(message));
+}
+
+template <class WaitingRequest>
+class ReadCall : public std::enable_shared_from_this<ReadCall<WaitingRequest>> {
+ public:
+  ReadCall(ServiceContext& context, LongReads& long_reads, const auto& message,
+           bool is_serializable, std::shared_ptr<const ClientIdentity> identity, rpc::Reply reply)
       : context_(context),
         long_reads_(long_reads),
-        message_(std::move(message)),
+        request_(message),
         freshness_(is_serializable ? Freshness::kLocal : Freshness::kLinearizable),
         identity_(std::move(identity)),
         reply_(std::move(reply)) {}
@@ -53,8 +100,6 @@ class ReadCall : public std::enable_shared_from_this<ReadCall<Request>> {
   }
 
  private:
-  static constexpr bool kIsRange = std::is_same_v<Request, pb::RangeRequest>;
-
   // Runs on the applier.
   void execute(const ClientIdentity& identity, kv::Store& store) {
     rpc::Permit permit = std::move(permit_);
@@ -69,41 +114,43 @@ class ReadCall : public std::enable_shared_from_this<ReadCall<Request>> {
       reply_.when_room([repeat] { repeat(nullptr); });
       return;
     }
-    auto outcome = read(identity.caller(), store);
+    const auto message = request_.parse();
+    auto outcome = read(store, identity.caller(), *message);
     if (!outcome) {
       reply_.finish(context_.backend.report_store_failure(outcome.error()));
-    } else if (!outcome->ok()) {
+      return;
+    }
+    if (!outcome->ok()) {
       reply_.finish(status_of(outcome->refusal));
-    } else if (is_long(*outcome, reply_)) {
+      return;
+    }
+    // A long read reserves the memory for its response later, when it knows the size.
+    const bool is_long_read = is_long(*outcome, reply_);
+    const std::size_t bytes = is_long_read
+                                  ? std::max(request_.parsed_bytes(reply_.memory().limits()),
+                                             permit ? permit->bytes() : 0)
+                                  : max_size_without_unread(outcome->response);
+    if (!reply_.try_reserve(bytes, permit)) {
+      reply_.reserve(bytes, repeat);
+    } else if (is_long_read) {
+      // The outcome refers to the strings of the message.
       long_reads_.add({std::move(*outcome), reply_, repeat,
-                       [self = this->shared_from_this()] { self->report_duration(); },
+                       [self = this->shared_from_this(), message] { self->report_duration(); },
                        std::move(permit)});
-    } else if (const std::size_t bytes = max_size_without_unread(outcome->response);
-               reply_.try_reserve(bytes, permit)) {
+    } else {
       report_duration();
       send_outcome(context_, reply_, *outcome, std::move(permit));
-    } else {
-      reply_.reserve(bytes, repeat);
-    }
-  }
-
-  Result<kv::StoreOutcome> read(const kv::Caller& caller, kv::Store& store) const {
-    if constexpr (kIsRange) {
-      return store.range(caller, to_request(message_), store.keys().limits().read_budget);
-    } else {
-      return store.read(caller, to_request(message_));
     }
   }
 
   void report_duration() const {
-    context_.backend.stats().served(context_.now() - began_,
-                                    kIsRange ? "read-only range " : "read-only txn ",
-                                    [this] { return describe(to_request(message_)); });
+    context_.backend.stats().served(context_.now() - began_, WaitingRequest::kName,
+                                    [this] { return describe(to_request(*request_.parse())); });
   }
 
   ServiceContext& context_;
   LongReads& long_reads_;
-  const Request message_;
+  const WaitingRequest request_;
   Freshness freshness_;
   const std::shared_ptr<const ClientIdentity> identity_;
   const rpc::Reply reply_;
@@ -115,15 +162,15 @@ class ReadCall : public std::enable_shared_from_this<ReadCall<Request>> {
 
 void start_read(ServiceContext& context, LongReads& long_reads, const pb::RangeRequest& message,
                 std::shared_ptr<const ClientIdentity> identity, rpc::Reply reply) {
-  std::make_shared<ReadCall<pb::RangeRequest>>(context, long_reads, message, message.serializable(),
-                                               std::move(identity), std::move(reply))
+  std::make_shared<ReadCall<WaitingRange>>(context, long_reads, message, message.serializable(),
+                                           std::move(identity), std::move(reply))
       ->start();
 }
 
 void start_read(ServiceContext& context, LongReads& long_reads, const pb::TxnRequest& message,
                 std::shared_ptr<const ClientIdentity> identity, rpc::Reply reply) {
-  std::make_shared<ReadCall<pb::TxnRequest>>(context, long_reads, message, is_serializable(message),
-                                             std::move(identity), std::move(reply))
+  std::make_shared<ReadCall<WaitingTxn>>(context, long_reads, message, is_serializable(message),
+                                         std::move(identity), std::move(reply))
       ->start();
 }
 

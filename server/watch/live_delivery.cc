@@ -141,9 +141,7 @@ void LiveDelivery::deliver(const EventBatch& batch) {
     }
     before = &watch;
     had = &events;
-    rpc::Permit own_permit;
-    const bool copies = streams_.reply_of(watch.spec.stream).copies_messages();
-    if (!streams_.send_events(watch, answers, events.size(), copies ? own_permit : shared_permit)) {
+    if (!streams_.send_events(watch, answers, events.size(), shared_permit)) {
       watches_.fall_behind(watch, batch.before, ResumeFrom::kHistory);
     }
   }

@@ -156,8 +156,9 @@ void WatchCatchUp::send_chunk(Watch& watch, const Result<EncodedChunk>& chunk) {
     return;
   }
   rpc::Permit permit = std::exchange(watch.reservation, {}).permit;
-  if (!streams_.reply_of(watch.spec.stream).try_reserve(chunk->bytes(), permit)) {
-    watch.reservation = {chunk->bytes()};
+  const rpc::Reply& reply = streams_.reply_of(watch.spec.stream);
+  if (!reply.try_reserve(chunk->bytes(), permit)) {
+    watch.reservation = {chunk->bytes(), /*is_unlimited=*/reply.memory().is_large(chunk->bytes())};
     watches_.end_chunk(watch, watch.next(), /*is_last=*/false);
     return;
   }

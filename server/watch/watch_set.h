@@ -110,7 +110,7 @@ class Watch {
   // chunk again.
   struct Reservation {
     std::size_t bytes = 0;
-    bool is_unlimited = false;  // the chunk is large, and its size is unknown
+    bool is_unlimited = false;  // the chunk is large, so it is read without a size limit
     rpc::Permit permit = nullptr;
   };
   Reservation reservation;

@@ -212,7 +212,7 @@ class Matrix:
         self.member, = cluster.define("m", tls=("client", "peer"))
         self.ports = {"client": self.member.client_port, "metrics": free_port(), "peer": self.member.peer_port}
         self.member.flags = [
-            f"--listen-metrics-urls=https://127.0.0.1:{self.ports['metrics']}", "--bcrypt-cost=4", "--max-handshakes=100000",
+            f"--listen-metrics-urls=https://127.0.0.1:{self.ports['metrics']}", "--bcrypt-cost=4",
             *clients.issue("server", hosts=LOCAL).flags(clients), "--client-cert-auth",
             f"--client-crl-file={clients.revoke(self.identities['revoked'].certificate)}",
             *self.identities["member"].certificate.flags(peers, "--peer-"), "--peer-cert-allowed-cn=member",

@@ -25,11 +25,11 @@ def read_until_closed(port, request):
         return answer.read()
 
 
-def fourth_connection_is_closed(port):
+def fourth_connection_displaces_the_first(port):
     with contextlib.ExitStack() as stack, contextlib.suppress(TimeoutError):
-        *_, fourth = [stack.enter_context(socket.create_connection(("127.0.0.1", port), TIMEOUT)) for _ in range(4)]
-        fourth.settimeout(0.1)  # less than --header-timeout, after which the other connections are also closed
-        return fourth.recv(1) == b""
+        first, *_ = [stack.enter_context(socket.create_connection(("127.0.0.1", port), TIMEOUT)) for _ in range(4)]
+        first.settimeout(0.1)  # less than --header-timeout, after which the other connections are also closed
+        return first.recv(1) == b""
     return False
 
 
@@ -46,7 +46,7 @@ def test_requests_beyond_a_limit_are_refused(cluster):
     assert read_until_closed(port, b"") == b"", "a connection without a request is closed"
     assert read_until_closed(port, b"GET /vers") == b"", "a connection with an incomplete request is closed"
     assert b"etcdserver" in read_until_closed(port, b"GET /version HTTP/1.1\r\nhost: a\r\n\r\n")
-    until(lambda: fourth_connection_is_closed(port))
+    until(lambda: fourth_connection_displaces_the_first(port))
 
 
 def test_without_free_file_descriptors_new_connections_are_closed(cluster):

@@ -62,6 +62,7 @@ void lower_read_limits(LimitLowering lower, server::ServiceSettings& limits) {
   lower.number(limits.long_reads.interleaved_comparisons, 1, 8);
   lower.bytes(limits.long_reads.piece_bytes);
   lower.number(limits.long_reads.short_readers, 1, 3);
+  limits.long_reads.large_readers = limits.long_reads.short_readers;
 
   lower.number(limits.range_streams.part_keys, 1, 8);
   lower.bytes(limits.range_streams.part_bytes);

@@ -120,7 +120,7 @@ TEST_F(ServerTest, ALargeResponseIsSentWhileTheClientReads) {
   EXPECT_GT(peer.all().size(), std::size_t{8} << 20U);
 }
 
-TEST_F(ServerTest, ConnectionsAboveTheLimitAreClosed) {
+TEST_F(ServerTest, AboveTheLimitTheOldestUnauthenticatedConnectionIsClosed) {
   HttpOptions options;
   options.max_connections = 2;
   start(options);
@@ -131,9 +131,9 @@ TEST_F(ServerTest, ConnectionsAboveTheLimitAreClosed) {
   second.say(kGet);
   EXPECT_NE(second.some(), "");
   const Peer third{port_};
-  EXPECT_EQ(third.all(), "");
-  first.say(kGet);
-  EXPECT_NE(first.some(), "");
+  EXPECT_EQ(first.all(), "");
+  second.say(kGet);
+  EXPECT_NE(second.some(), "");
 }
 
 TEST_F(ServerTest, TheMetricsPortHasItsOwnConnectionLimit) {
@@ -151,8 +151,10 @@ TEST_F(ServerTest, TheMetricsPortHasItsOwnConnectionLimit) {
   const Peer kubelet{for_pages};
   kubelet.say(kGet);
   EXPECT_TRUE(kubelet.some().ends_with("page"));
-  EXPECT_EQ(Peer{port}.all(), "");
-  EXPECT_EQ(Peer{for_pages}.all(), "");
+  const Peer next_kubelet{for_pages};
+  EXPECT_EQ(kubelet.all(), "");
+  client.say(kGet);
+  EXPECT_TRUE(client.some().ends_with("page"));
 }
 
 TEST_F(ServerTest, AnIdleConnectionIsClosed) {
