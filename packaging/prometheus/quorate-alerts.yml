@@ -298,6 +298,15 @@ groups:
           summary: "Round trips from {{ $labels.instance }} to the member {{ $labels.To }} are slow."
           runbook: docs/server/monitoring.md#quorateslownetwork
 
+      - alert: QuorateConnectionsHigh
+        expr: sum without (state) (quorate_client_connections{job=~"quorate.*"}) / quorate_client_connections_limit > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is using more than 80% of its client connection limit."
+          runbook: docs/server/monitoring.md#quorateconnectionshigh
+
       - alert: QuorateFileDescriptorsLow
         expr: process_open_fds{job=~"quorate.*"} / process_max_fds{job=~"quorate.*"} > 0.8
         for: 5m

@@ -652,6 +652,29 @@ tests:
     alert_rule_test:
       - {alertname: QuorateSlowNetwork, eval_time: 20m, exp_alerts: []}
 
+  - name: QuorateConnectionsHigh fires if 81% are open
+    interval: 1m
+    input_series:
+      - {series: 'quorate_client_connections{job="quorate", instance="a", state="authenticated"}', values: '500x20'}
+      - {series: 'quorate_client_connections{job="quorate", instance="a", state="unauthenticated"}', values: '310x20'}
+      - {series: 'quorate_client_connections_limit{job="quorate", instance="a"}', values: '1000x20'}
+    alert_rule_test:
+      - alertname: QuorateConnectionsHigh
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: a}
+            exp_annotations:
+              summary: a is using more than 80% of its client connection limit.
+              runbook: docs/server/monitoring.md#quorateconnectionshigh
+  - name: QuorateConnectionsHigh does not fire if 79% are open
+    interval: 1m
+    input_series:
+      - {series: 'quorate_client_connections{job="quorate", instance="a", state="authenticated"}', values: '500x20'}
+      - {series: 'quorate_client_connections{job="quorate", instance="a", state="unauthenticated"}', values: '290x20'}
+      - {series: 'quorate_client_connections_limit{job="quorate", instance="a"}', values: '1000x20'}
+    alert_rule_test:
+      - {alertname: QuorateConnectionsHigh, eval_time: 20m, exp_alerts: []}
+
   - name: QuorateFileDescriptorsLow fires if 81% are used
     interval: 1m
     input_series:
