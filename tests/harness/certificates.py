@@ -1,5 +1,6 @@
 """Creates certificates for tests, also those that `quorate cert` cannot create, and connects with them."""
 
+import contextlib
 import datetime
 import ipaddress
 import socket
@@ -87,6 +88,24 @@ def client_context(certificate=None, protocol="http/1.1"):
     if certificate:
         context.load_cert_chain(certificate.pem, certificate.key)
     return context
+
+
+def client_hello():
+    """Returns the first message of TLS 1.2, in which a client sends its certificates unencrypted."""
+    context, hello = client_context(), ssl.MemoryBIO()
+    context.maximum_version = ssl.TLSVersion.TLSv1_2
+    with contextlib.suppress(ssl.SSLWantReadError):
+        context.wrap_bio(ssl.MemoryBIO(), hello).do_handshake()
+    return hello.read()
+
+
+def padding_certificate(extensions):
+    """Returns a self-signed certificate in PEM format that needs much memory when it is parsed."""
+    key, now = ec.generate_private_key(ec.SECP256R1()), datetime.datetime.utcnow()
+    empty = [x509.UnrecognizedExtension(x509.ObjectIdentifier(f"1.2.{each}"), b"") for each in range(extensions)]
+    builder = x509.CertificateBuilder(x509.Name([]), x509.Name([]), key.public_key(), 1, now, now,
+                                      [x509.Extension(each.oid, False, each) for each in empty])
+    return builder.sign(key, hashes.SHA256()).public_bytes(Encoding.PEM)
 
 
 def connect(port, context, session=None):

@@ -211,9 +211,9 @@ class Member(Etcdctl):
         with urllib.request.urlopen(f"http://{self.host}:{port or self.client_port}{path}", timeout=TIMEOUT) as page:
             return page.read().decode()
 
-    def metric(self, name):
+    def metric(self, name, port=None):
         """Returns the value of a series. The name includes its labels."""
-        series = dict(line.rsplit(" ", 1) for line in self.page("/metrics").splitlines() if line.startswith(name))
+        series = dict(line.rsplit(" ", 1) for line in self.page("/metrics", port).splitlines() if line.startswith(name))
         return float(series[name])
 
 

@@ -28,8 +28,13 @@ def streams():
     return itertools.count(1, 2)
 
 
-def received_frames(connection):
-    """Yields the type and the payload of each frame."""
+def whole_frames(connection):
+    """Yields the type, the flags, the stream and the payload of each frame."""
     with connection.makefile("rb") as stream:
         while header := stream.read(9):
-            yield header[3], stream.read(int.from_bytes(header[:3], "big"))
+            yield *struct.unpack(">BBI", header[3:]), stream.read(int.from_bytes(header[:3], "big"))
+
+
+def received_frames(connection):
+    """Yields the type and the payload of each frame."""
+    return ((kind, payload) for kind, _, _, payload in whole_frames(connection))

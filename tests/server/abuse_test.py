@@ -7,7 +7,6 @@ it stays within its memory budget.
 """
 
 import contextlib
-import datetime
 import http.client
 import itertools
 import json
@@ -23,17 +22,13 @@ import threading
 import time
 
 import pytest
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes
-from cryptography.hazmat.primitives.asymmetric import ec
-from cryptography.hazmat.primitives.serialization import Encoding
 
 from harness import TIMEOUT, background, encoded, output_of, until
-from harness.certificates import client_context
+from harness.certificates import client_hello, padding_certificate
 from harness.http2 import (CONTINUATION, DATA, END_HEADERS, END_STREAM, HEADERS, PING, PREFACE, PRIORITY, RST_STREAM, SETTINGS,
                            frame, grpc_head, head, streams)
 
-MEMORY_BUDGET = 128 << 20  # a quarter of it is for the connections
+MEMORY_BUDGET = 128 << 20
 
 
 # ---- Attacks with HTTP/2. Each function yields the bytes that one connection sends after its preface.
@@ -95,25 +90,13 @@ LARGE_HEADERS = b"\x40\1a\x7f\xa1\x1e" + b"x" * 4000 + b"\xbe" * 15
 
 # ---- Attacks on the TLS handshake
 
-def client_hello():
-    """Returns the first message of TLS 1.2, in which a client sends its certificates unencrypted."""
-    context, hello = client_context(), ssl.MemoryBIO()
-    context.maximum_version = ssl.TLSVersion.TLSv1_2
-    with contextlib.suppress(ssl.SSLWantReadError):
-        context.wrap_bio(ssl.MemoryBIO(), hello).do_handshake()
-    return hello.read()
-
-
 def padded_chain(public, extensions):
     """Returns the message with a stolen certificate, and with a second one that needs much memory when it is parsed."""
     def sized(width, data):
         return len(data).to_bytes(width, "big") + data
 
-    key, now = ec.generate_private_key(ec.SECP256R1()), datetime.datetime.utcnow()
-    empty = [x509.UnrecognizedExtension(x509.ObjectIdentifier(f"1.2.{each}"), b"") for each in range(extensions)]
-    padding = x509.CertificateBuilder(x509.Name([]), x509.Name([]), key.public_key(), 1, now, now,
-                                      [x509.Extension(each.oid, False, each) for each in empty]).sign(key, hashes.SHA256())
-    chain = sized(3, ssl.PEM_cert_to_DER_cert(public.read_text())) + sized(3, padding.public_bytes(Encoding.DER))
+    chain = b"".join(sized(3, ssl.PEM_cert_to_DER_cert(each.decode()))
+                     for each in (public.read_bytes(), padding_certificate(extensions)))
     message = b"\x0b" + sized(3, sized(3, chain))
     return b"".join(b"\x16\3\3" + sized(2, message[at:at + 16384]) for at in range(0, len(message), 16384))
 
@@ -295,7 +278,7 @@ def test_the_leader_withstands(shared_cluster, leader, before_attacks, pytestcon
     print(f"\n{attack:24} {put / normal[0]:4.1f}  {read / normal[1]:4.1f}  ", end="")
 
 
-@pytest.mark.parametrize("extensions, logged", [(1400, "too many connections have not sent a request yet"),
+@pytest.mark.parametrize("extensions, logged", [(1400, "unauthenticated connections use too much memory"),
                                                 (9000, "a client's chain may have 16 KiB")])
 def test_a_stranger_without_a_key_cannot_fill_the_memory_with_certificates(quorate, cluster, folder, extensions, logged):
     output_of(quorate, "cert", "create", "member", "--host", "127.0.0.1", "--dir", folder)

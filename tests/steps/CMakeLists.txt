@@ -123,6 +123,7 @@ step(ci waits access ${pytest} tests/server/access_test.py)
 step(ci alone abuse ${pytest} tests/server/abuse_test.py)
 step(ci busy costly_requests ${pytest} tests/server/costly_requests_test.py)
 step(ci busy memory ${pytest} tests/server/memory_test.py)
+step(ci busy client_port ${pytest} tests/server/client_port_test.py)
 step(ci waits guide ${pytest} tests/server/guide_test.py)
 step(ci waits timing ${pytest} tests/server/timing_test.py)
 step(ci waits idle ${pytest} tests/server/idle_test.py)
@@ -246,6 +247,7 @@ step(night alone accidents ${with_night_packages} scripts/with-etcd --newest
 step(night alone soak ${night_pytest} -s tests/server/soak_test.py -k "not short")
 step(night alone sick_members ${with_night_packages} scripts/with-etcd
   unshare --map-root-user ${night_pytest} -s tests/server/sick_members_test.py)
+step(night busy client_port_heavy ${night_pytest} tests/server/client_port_test.py)
 step(night alone stalled_large ${night_pytest} tests/server/stalled_test.py)
 
 # The nightly tests of the files that `make release` puts into dist/. `./dev test -L release` runs only these.
