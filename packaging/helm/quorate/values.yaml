@@ -90,8 +90,8 @@ extraVolumes: []
 extraVolumeMounts: []
 
 # The memory budget of a member is its memory limit, or else its request. 512Mi suffice for about
-# 550,000 keys and revisions, and for lists of 85 MiB. Without a limit, Linux can also use the
-# node's free memory to cache the values.
+# 550,000 keys and revisions, lists of 85 MiB, and 3,072 client connections. Without a limit, Linux
+# can also use the node's free memory to cache the values.
 resources:
   requests:
     cpu: 100m
