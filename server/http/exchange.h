@@ -42,6 +42,28 @@ class Receiver {
   virtual void lost() = 0;
 };
 
+// The connection on which a request has arrived.
+class ClientConnection {
+ public:
+  ClientConnection() = default;
+  ClientConnection(const ClientConnection&) = delete;
+  ClientConnection& operator=(const ClientConnection&) = delete;
+  virtual ~ClientConnection() = default;
+
+  [[nodiscard]] virtual std::string peer() const = 0;
+  // Returns the user that the client's certificate names, or an empty string.
+  [[nodiscard]] virtual std::string user() const = 0;
+  // Reports that a caller is authenticated, which also authenticates the connection.
+  virtual void on_authenticated() = 0;
+  // Returns a ticket for a request message of this size, or null if too many requests are pending
+  // (fair_shares.h).
+  virtual rpc::RequestTicket admit_request(std::size_t bytes, RequestKind kind) = 0;
+  // Returns the owner to which permits are charged.
+  [[nodiscard]] virtual rpc::MemoryOwner memory_owner() const = 0;
+  // Returns whether received bytes wait for the server, so that a delay is not the client's fault.
+  [[nodiscard]] virtual bool is_input_waiting() const = 0;
+};
+
 class Exchange {
  public:
   Exchange() = default;
@@ -50,24 +72,13 @@ class Exchange {
   virtual ~Exchange() = default;
 
   [[nodiscard]] virtual const Headers& request() const = 0;
-  [[nodiscard]] virtual std::string peer() const = 0;
-  // Returns the user that the client's certificate names, or an empty string.
-  [[nodiscard]] virtual std::string user() const = 0;
+  [[nodiscard]] virtual ClientConnection& connection() const = 0;
   // Returns whether the response can have trailers. gRPC needs them, so it requires HTTP/2.
   [[nodiscard]] virtual bool has_trailers() const = 0;
-  // Reports that the caller is authenticated, which also authenticates its connection.
-  virtual void on_authenticated() = 0;
-  // Returns a ticket for a request message of this size, or null if too many requests are pending
-  // (fair_shares.h).
-  virtual rpc::RequestTicket admit_request(std::size_t bytes, RequestKind kind) = 0;
-  // Returns the owner to which permits are charged.
-  [[nodiscard]] virtual rpc::MemoryOwner memory_owner() const = 0;
   // Makes the client wait with the rest of the request.
   virtual void pause_request() = 0;
   // Lets the client send a message of this size.
   virtual void resume_request(std::size_t bytes) = 0;
-  // Returns whether received bytes wait for the server, so that a delay is not the client's fault.
-  [[nodiscard]] virtual bool is_input_waiting() const = 0;
 
   // ---- The response: a head, any number of parts, and the end
 

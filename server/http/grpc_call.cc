@@ -100,7 +100,7 @@ std::unique_ptr<Receiver> begin_grpc(const CallContext& call_context, Exchange& 
 rpc::Metadata metadata_of(const Exchange& exchange) {
   rpc::Metadata metadata = metadata_of(exchange.request());
   if (!exchange.request().find("grpcgateway-accept")) {
-    metadata.user = exchange.user();
+    metadata.user = exchange.connection().user();
   }
   return metadata;
 }

@@ -41,26 +41,15 @@ class Http1Session final : public Session {
     CurrentExchange(Http1Session& session, const Http1Parser& parser);
 
     [[nodiscard]] const Headers& request() const override { return request_; }
-    [[nodiscard]] std::string peer() const override { return session_.owner_.peer(); }
-    [[nodiscard]] std::string user() const override { return session_.owner_.user(); }
+    [[nodiscard]] ClientConnection& connection() const override { return session_.owner_; }
     [[nodiscard]] bool has_trailers() const override { return false; }
     void respond(int status, const Headers& fields) override;
     void write(rpc::Message part) override;
     void finish(const Headers& trailers) override;
     void respond_only(int status, const Headers& fields) override;
     void reset_call() override { session_.owner_.cut_off(rpc::CutOff::kSlowCall); }
-    void on_authenticated() override { session_.owner_.on_authenticated(); }
-    rpc::RequestTicket admit_request(std::size_t bytes, RequestKind kind) override {
-      return session_.owner_.admit_request(bytes, kind);
-    }
-    [[nodiscard]] rpc::MemoryOwner memory_owner() const override {
-      return session_.owner_.memory_owner();
-    }
     void pause_request() override;
     void resume_request(std::size_t bytes) override;
-    [[nodiscard]] bool is_input_waiting() const override {
-      return session_.owner_.is_input_waiting();
-    }
     [[nodiscard]] std::size_t unsent() const override { return session_.unsent(); }
 
     std::unique_ptr<Receiver> receiver;

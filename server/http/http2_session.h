@@ -26,7 +26,6 @@
 #include "server/http/http2_stream.h"
 #include "server/http/nghttp2_helpers.h"
 #include "server/http/session.h"
-#include "server/http/token_bucket.h"
 
 namespace quorate::http {
 
@@ -76,17 +75,19 @@ class ResetPolicy {
  public:
   ResetPolicy(std::uint64_t burst, std::uint64_t per_second)
       : cost_per_reset_(Duration{std::chrono::seconds{1}} / std::max<std::uint64_t>(per_second, 1)),
-        resets_(cost_per_reset_ * burst) {}
+        burst_(cost_per_reset_ * burst) {}
 
   // Counts a cancelled call. Returns false if the client has cancelled too many.
   bool reset(Instant now) {
-    resets_.charge(now, cost_per_reset_);
-    return resets_.within_limit_at() <= now;
+    paid_at_ = std::max(paid_at_, now) + cost_per_reset_;
+    return paid_at_ <= now + burst_;
   }
 
  private:
+  // This is a token bucket in which each reset costs a certain time.
   Duration cost_per_reset_;
-  TokenBucket resets_;
+  Duration burst_;
+  Instant paid_at_;
 };
 
 class Http2Session final : public Session, public CallbackExceptions<Http2Session> {

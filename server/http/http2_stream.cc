@@ -194,10 +194,6 @@ void Http2Stream::resume_request(std::size_t bytes) {
   session_.has_output();
 }
 
-bool Http2Stream::is_input_waiting() const { return session_.owner().is_input_waiting(); }
-
-rpc::MemoryOwner Http2Stream::memory_owner() const { return session_.owner().memory_owner(); }
-
 bool Http2Stream::keeps_reading_request() {
   drops_request_ = !request_.get("content-type").starts_with("application/grpc") &&
                    dropped_ <= kMaxDiscardedBytes;
@@ -223,17 +219,9 @@ void Http2Stream::lost() {
 
 // ---- The response
 
-std::string Http2Stream::peer() const { return session_.owner().peer(); }
-
-std::string Http2Stream::user() const { return session_.owner().user(); }
+ClientConnection& Http2Stream::connection() const { return session_.owner(); }
 
 std::shared_ptr<rpc::SendBacklog> Http2Stream::backlog() const { return session_.backlog(); }
-
-void Http2Stream::on_authenticated() { session_.owner().on_authenticated(); }
-
-rpc::RequestTicket Http2Stream::admit_request(std::size_t bytes, RequestKind kind) {
-  return session_.owner().admit_request(bytes, kind);
-}
 
 void Http2Stream::count_unsent() {
   const std::size_t bytes = queue_.memory();
@@ -283,7 +271,7 @@ void Http2Stream::finish(const Headers& trailers) {
 
 // After this error code, etcd's clients resume a watch, and do not repeat a write.
 void Http2Stream::reset_call() {
-  session_.context().options.on_cut_off(peer(), rpc::CutOff::kSlowCall);
+  session_.context().options.on_cut_off(connection().peer(), rpc::CutOff::kSlowCall);
   finished_ = true;
   is_aborted_ = true;
   queue_.clear();

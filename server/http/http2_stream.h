@@ -74,20 +74,15 @@ class Http2Stream final : public Exchange {
   // ---- Exchange
 
   [[nodiscard]] const Headers& request() const override { return request_; }
-  [[nodiscard]] std::string peer() const override;
-  [[nodiscard]] std::string user() const override;
+  [[nodiscard]] ClientConnection& connection() const override;
   [[nodiscard]] bool has_trailers() const override { return true; }
   void respond(int status, const Headers& fields) override;
   void write(rpc::Message part) override;
   void finish(const Headers& trailers) override;
   void respond_only(int status, const Headers& fields) override;
   void reset_call() override;
-  void on_authenticated() override;
-  rpc::RequestTicket admit_request(std::size_t bytes, RequestKind kind) override;
-  [[nodiscard]] rpc::MemoryOwner memory_owner() const override;
   void pause_request() override;
   void resume_request(std::size_t bytes) override;
-  [[nodiscard]] bool is_input_waiting() const override;
   [[nodiscard]] std::size_t unsent() const override { return queue_.unsent(); }
   [[nodiscard]] std::shared_ptr<rpc::SendBacklog> backlog() const override;
 

@@ -207,7 +207,8 @@ std::unique_ptr<Receiver> HttpRouter::begin_page(Exchange& exchange, std::string
   }
   std::string_view query = request.get(":path").substr(path.size());
   query.remove_prefix(query.empty() ? 0 : 1);
-  rpc::RequestTicket ticket = exchange.admit_request(query.size(), RequestKind::kOther);
+  rpc::RequestTicket ticket =
+      exchange.connection().admit_request(query.size(), RequestKind::kOther);
   if (!ticket) {
     answer(exchange, short_page(429, "Too Many Requests\n"));
     return nullptr;

@@ -28,7 +28,7 @@ ServerCall::ServerCall(const CallContext& call_context, Exchange& exchange,
           [this](Instant) { fail({rpc::Code::kDeadlineExceeded, "context deadline exceeded"}); }),
       request_timer_([this](Instant now) { check_request(now); }) {
   channel_->receiver = this;
-  channel_->owner = exchange.memory_owner();
+  channel_->owner = exchange.connection().memory_owner();
   channel_->memory = &call_context.mailbox->memory();
   channel_->backlog = exchange.backlog();
   channel_->max_message_bytes = call_context.options.max_answer_bytes;
@@ -48,14 +48,14 @@ void ServerCall::begin() {
   handler_ = method_.begin(*this);
   QUORATE_ASSERT(handler_ != nullptr);
   if (authentication_ && authentication_->ok()) {
-    exchange_.on_authenticated();
+    exchange_.connection().on_authenticated();
   }
 }
 
 void ServerCall::set_authentication(const std::optional<rpc::Status>& status) {
   authentication_ = status;
   if (status && status->ok()) {
-    exchange_.on_authenticated();
+    exchange_.connection().on_authenticated();
   }
   if (awaited_permit_bytes_ > 0 && !leave_request_queue_) {
     request_permit(awaited_permit_bytes_);
@@ -65,7 +65,7 @@ void ServerCall::set_authentication(const std::optional<rpc::Status>& status) {
 // ---- From the client
 
 rpc::RequestTicket ServerCall::admit(std::size_t bytes, RequestKind kind) {
-  rpc::RequestTicket ticket = exchange_.admit_request(bytes, kind);
+  rpc::RequestTicket ticket = exchange_.connection().admit_request(bytes, kind);
   if (!ticket) {
     fail(too_many_requests());
   }
@@ -221,7 +221,8 @@ void ServerCall::check_request(Instant now) {
                           now < last_received_ + call_context_.options.body_deadline;
   // The client can cause waiting input, too, so this excuses it only for a while.
   constexpr int kMaxExcusedChecks = 2;
-  if (is_in_time || (exchange_.is_input_waiting() && ++excused_checks_ <= kMaxExcusedChecks)) {
+  if (is_in_time ||
+      (exchange_.connection().is_input_waiting() && ++excused_checks_ <= kMaxExcusedChecks)) {
     const Duration interval = call_context_.mailbox->memory().limits().short_timeout();
     call_context_.wheel.set(request_timer_, now + interval);
     return;
@@ -311,8 +312,8 @@ void ServerCall::set_stall_timer() {
 }
 
 std::string ServerCall::client_name() const {
-  const std::string address = env::without_port(exchange_.peer());
-  const std::string user = exchange_.user();
+  const std::string address = env::without_port(exchange_.connection().peer());
+  const std::string user = exchange_.connection().user();
   return user.empty() ? address : fmt::format("{} at {}", user, address);
 }
 

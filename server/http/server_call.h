@@ -34,7 +34,7 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   // ---- rpc::Call
 
   [[nodiscard]] const rpc::Metadata& metadata() const override { return metadata_; }
-  [[nodiscard]] std::string peer() const override { return exchange_.peer(); }
+  [[nodiscard]] std::string peer() const override { return exchange_.connection().peer(); }
   [[nodiscard]] rpc::Reply reply() override { return {channel_, call_context_.mailbox, ticket_}; }
   void send(const Bytes& message) final { send_message(rpc::Message{message}); }
   void finish(const rpc::Status& status) final;

@@ -31,13 +31,8 @@ struct SessionContext {
 };
 
 // The connection of a session. The session calls these functions.
-class SessionOwner {
+class SessionOwner : public ClientConnection {
  public:
-  SessionOwner() = default;
-  SessionOwner(const SessionOwner&) = delete;
-  SessionOwner& operator=(const SessionOwner&) = delete;
-  virtual ~SessionOwner() = default;
-
   // Schedules a call of produce(). The session calls this when it has output, and when it ends.
   virtual void has_output() = 0;
   // Confirms that the client speaks the protocol. This stops the deadline for the first request.
@@ -49,14 +44,6 @@ class SessionOwner {
   virtual bool client_is_reading() = 0;
   // Resumes (true) or pauses (false) reading from the socket.
   virtual void want(bool more) = 0;
-  // These four functions are those of Exchange.
-  virtual void on_authenticated() = 0;
-  [[nodiscard]] virtual bool is_input_waiting() const = 0;
-  [[nodiscard]] virtual rpc::MemoryOwner memory_owner() const = 0;
-  virtual rpc::RequestTicket admit_request(std::size_t bytes, RequestKind kind) = 0;
-  [[nodiscard]] virtual std::string peer() const = 0;
-  // Returns the user that the client's certificate names, or an empty string.
-  [[nodiscard]] virtual std::string user() const = 0;
 };
 
 class Session {
