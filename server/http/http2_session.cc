@@ -155,11 +155,16 @@ bool Http2Session::reads_while_full() const {
 }
 
 // A few compressed bytes can fill a head, and nghttp2 buffers its next field. So an unfinished head
-// counts with the most that it can take.
+// counts with the most that it can take. nghttp2's table of streams never shrinks, and the fixed
+// cost of a connection covers only a small one.
 std::size_t Http2Session::memory() const {
   constexpr std::size_t kFrameMemory = 256;
+  constexpr std::size_t kTableMemoryPerStream = 64;
+  constexpr std::size_t kSmallTable = 128;
+  const std::size_t table =
+      peak_stream_count_ > kSmallTable ? kTableMemoryPerStream * peak_stream_count_ : 0;
   const std::size_t head = head_alarm_.is_set() ? 3 * context_.options.max_header_bytes : 0;
-  return request_bytes_ + head + backlog_->unsent() +
+  return request_bytes_ + table + head + backlog_->unsent() +
          kFrameMemory * nghttp2_session_get_outbound_queue_size(handle_);
 }
 
@@ -223,6 +228,7 @@ void Http2Session::begin_stream(std::int32_t id) {
     streams_->newer = made.get();
   }
   streams_ = made.release();
+  peak_stream_count_ = std::max(peak_stream_count_, ++stream_count_);
 }
 
 std::unique_ptr<Http2Stream> Http2Session::remove_stream(Http2Stream& stream) {
@@ -230,6 +236,7 @@ std::unique_ptr<Http2Stream> Http2Session::remove_stream(Http2Stream& stream) {
   if (stream.older != nullptr) {
     stream.older->newer = stream.newer;
   }
+  --stream_count_;
   return std::unique_ptr<Http2Stream>{&stream};
 }
 

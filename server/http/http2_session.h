@@ -142,7 +142,9 @@ class Http2Session final : public Session, public CallbackExceptions<Http2Sessio
   SessionOwner& owner_;
   nghttp2_session* handle_ = nullptr;
   Http2Stream* streams_ = nullptr;  // a linked list, newest first; owned
-  std::size_t request_bytes_ = 0;   // the memory for the requests of all streams
+  std::size_t stream_count_ = 0;
+  std::size_t peak_stream_count_ = 0;
+  std::size_t request_bytes_ = 0;  // the memory for the requests of all streams
   Http2State state_ = Http2State::kOpen;
   PingPolicy pings_;
   ResetPolicy resets_;

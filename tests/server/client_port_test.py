@@ -19,8 +19,8 @@ import pytest
 
 from harness import TIMEOUT, encoded, free_port, in_parallel, until
 from harness.certificates import Certificate, client_context, client_hello, padding_certificate
-from harness.http2 import (DATA, END_HEADERS, END_STREAM, HEADERS, PREFACE, RST_STREAM, SETTINGS, WINDOW_UPDATE, frame, grpc_head,
-                           streams, whole_frames)
+from harness.http2 import (DATA, END_HEADERS, END_STREAM, HEADERS, PING, PREFACE, RST_STREAM, SETTINGS, WINDOW_UPDATE, frame,
+                           grpc_head, streams, whole_frames)
 from harness.methods import methods
 
 MIB = 1 << 20
@@ -275,6 +275,20 @@ def test_a_flood_without_a_login_leaves_memory_and_time_for_authenticated_client
 def test_a_flood_of_handshakes_leaves_memory_and_time_for_authenticated_clients(port, keep, count):
     port.start(tls=True, client_certificates=True)
     flood(port, count, client_hello(), port.client(), keep=keep)
+
+
+def test_idle_connections_that_once_had_many_streams_stay_within_the_budget(small_port):
+    small_port.start()
+    token = small_port.require_login()
+    numbers, head = range(1, 6000, 2), grpc_head("Auth/Authenticate")
+    burst = (b"".join(frame(HEADERS, END_HEADERS, number, head) for number in numbers)
+             + b"".join(frame(RST_STREAM, 0, number, struct.pack(">I", 8)) for number in numbers))
+    for _ in range(20):
+        client = small_port.client()
+        client.socket.sendall(burst + frame(PING, 0, 0, bytes(8)))
+        assert any(kind == PING for kind, *_ in client.frames)
+    assert small_port.client().calls("KV.Put", token, key=b"k")
+    assert small_port.metric('quorate_client_buffer_bytes{state="unauthenticated"}') > 20 * 150_000
 
 
 def test_padded_client_hellos_count_after_their_handshakes(small_port):
