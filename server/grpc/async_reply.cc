@@ -116,10 +116,11 @@ ReplyChannel::Progress ReplyChannel::check_progress() {
   }
   const std::size_t sent = std::exchange(sent_since_check_, 0);
   idle_time_ += sent == 0 ? check_interval() : Duration{0};
-  const bool is_awaited = permit && permit->demand() != GrantedMemory::Demand::kNobody;
+  const bool is_awaited =
+      permit && permit->demand(owner.connection) != GrantedMemory::Demand::kNobody;
   const bool is_frozen = idle_time_ >= memory->limits().stall_timeout;
-  const bool is_stalled =
-      (is_frozen && (holds_much() || is_awaited)) || (permit && permit->is_too_slow(sent));
+  const bool is_stalled = (is_frozen && (holds_much() || is_awaited)) ||
+                          (permit && permit->is_too_slow(owner.connection, sent));
   if (is_awaited) {
     memory->report_slow_client(owner.address, client_name_, *permit);
   }

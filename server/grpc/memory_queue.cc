@@ -27,10 +27,12 @@ Bytes GrantedMemory::json_of(const Bytes& message, const std::function<Bytes()>&
   return entry->second.json;
 }
 
-GrantedMemory::Demand GrantedMemory::demand() const {
+GrantedMemory::Demand GrantedMemory::demand(ConnectionId holder) const {
   const MutexLock lock{queue_->mutex_};
-  const std::size_t own = queue_->connections_.count(owner_.connection);
-  if (queue_->is_exhausted_ && queue_->connections_.size() > own) {
+  const std::size_t own = queue_->connections_.count(holder);
+  const bool blocks_owner =
+      holder != owner_.connection && queue_->connections_.contains(owner_.connection);
+  if (blocks_owner || (queue_->is_exhausted_ && queue_->connections_.size() > own)) {
     return Demand::kOthers;
   }
   return own > 0 ? Demand::kOwnConnection : Demand::kNobody;

@@ -44,13 +44,14 @@ class GrantedMemory {
   [[nodiscard]] std::size_t bytes() const { return bytes_.load(); }
   // Records the real size of the message. It never waits, even if the message has grown.
   void resize(std::size_t bytes);
-  // Who is waiting for this memory.
+  // Who is waiting for this memory, as seen by a connection that holds the permit. That need not be
+  // the connection to which it was granted, because watchers share the permit of an event.
   enum class Demand : std::uint8_t { kNobody, kOwnConnection, kOthers };
-  [[nodiscard]] Demand demand() const;
+  [[nodiscard]] Demand demand(ConnectionId holder) const;
   // Returns whether a client that has moved so many bytes since the last check keeps others waiting
   // for too long.
-  [[nodiscard]] bool is_too_slow(std::size_t moved_bytes) const {
-    return moved_bytes <= bytes() / 10 && demand() == Demand::kOthers;
+  [[nodiscard]] bool is_too_slow(ConnectionId holder, std::size_t moved_bytes) const {
+    return moved_bytes <= bytes() / 10 && demand(holder) == Demand::kOthers;
   }
   [[nodiscard]] MemoryQueue& queue() const { return *queue_; }
   // Returns the JSON form of a message that has this permit, and adds its size to the permit. Calls

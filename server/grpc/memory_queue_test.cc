@@ -77,8 +77,8 @@ TEST_F(MemoryQueueTest, AFrozenConnectionLeavesRoomForTheOthers) {
   }
   EXPECT_EQ(granted.size(), 6U);
   EXPECT_EQ(memory->granted(), 600U);
-  EXPECT_EQ(permits.at("a0")->demand(), GrantedMemory::Demand::kOwnConnection);
-  EXPECT_EQ(memory->try_acquire({connection_of("b")}, 100)->demand(),
+  EXPECT_EQ(permits.at("a0")->demand(connection_of("a")), GrantedMemory::Demand::kOwnConnection);
+  EXPECT_EQ(memory->try_acquire({connection_of("b")}, 100)->demand(connection_of("b")),
             GrantedMemory::Demand::kNobody);
   wait("b1", 400);
   EXPECT_EQ(granted.back(), "b1");
@@ -92,9 +92,18 @@ TEST_F(MemoryQueueTest, OneAddressMayUseAllOfTheMemoryButMustThenKeepTheMinimumR
     wait(name, 250);
   }
   EXPECT_EQ(memory->granted(), 1000U);
-  EXPECT_FALSE(permits.at("a1")->is_too_slow(1));
+  EXPECT_FALSE(permits.at("a1")->is_too_slow(connection_of("a"), 1));
   wait("e1", 250);
-  EXPECT_TRUE(permits.at("a1")->is_too_slow(1));
+  EXPECT_TRUE(permits.at("a1")->is_too_slow(connection_of("a"), 1));
+}
+
+TEST_F(MemoryQueueTest, AWatcherThatSharesAPermitMustNotHoldUpItsOwner) {
+  huge.reset();
+  wait("a1", 600);
+  EXPECT_FALSE(permits.at("a1")->is_too_slow(connection_of("b"), 1));
+  wait("a2", 100);
+  EXPECT_FALSE(permits.at("a1")->is_too_slow(connection_of("a"), 1));
+  EXPECT_TRUE(permits.at("a1")->is_too_slow(connection_of("b"), 1));
 }
 
 TEST_F(MemoryQueueTest, ASteadyStreamOfSmallerMessagesDoesNotStarveALargeOne) {
@@ -171,10 +180,10 @@ TEST_F(MemoryQueueTest, AConnectionNeedsNoMinimumRateForItsOwnQueue) {
   huge.reset();
   wait("a1", 400);
   wait("a2", 700);
-  EXPECT_FALSE(permits.at("a1")->is_too_slow(1));
+  EXPECT_FALSE(permits.at("a1")->is_too_slow(connection_of("a"), 1));
   wait("b1", 700);
-  EXPECT_TRUE(permits.at("a1")->is_too_slow(40));
-  EXPECT_FALSE(permits.at("a1")->is_too_slow(41));
+  EXPECT_TRUE(permits.at("a1")->is_too_slow(connection_of("a"), 40));
+  EXPECT_FALSE(permits.at("a1")->is_too_slow(connection_of("a"), 41));
 }
 
 }  // namespace

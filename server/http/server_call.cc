@@ -217,7 +217,8 @@ void ServerCall::on_message_received() {
 void ServerCall::check_request(Instant now) {
   const std::size_t received = std::exchange(received_since_check_, 0);
   last_received_ = received > 0 ? now : last_received_;
-  const bool is_in_time = request_permit_ && !request_permit_->is_too_slow(received) &&
+  const bool is_in_time = request_permit_ &&
+                          !request_permit_->is_too_slow(channel_->owner.connection, received) &&
                           now < last_received_ + call_context_.options.body_deadline;
   // The client can cause waiting input, too, so this excuses it only for a while.
   constexpr int kMaxExcusedChecks = 2;
