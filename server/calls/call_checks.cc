@@ -69,17 +69,61 @@ std::unique_ptr<rpc::Handler> begin_known(const ServiceContext& context, const r
   return method.begin(call);
 }
 
+}  // namespace
+
+// Lets all delayed calls share one request to the leader at a time. Such a call needs no login, so
+// it must leave nothing behind in the queues of the runtime when its client cancels it.
+class SharedConfirmation : public std::enable_shared_from_this<SharedConfirmation> {
+ public:
+  explicit SharedConfirmation(Backend& backend) : backend_(backend) {}
+
+  // Finishes `reply` with the result of a Backend::confirm() that begins after this call. Returns
+  // the number for remove().
+  std::uint64_t add(rpc::Reply reply) {
+    const std::uint64_t number = ++last_number_;
+    waiting_.emplace(number, std::move(reply));
+    begin_next();
+    return number;
+  }
+  void remove(std::uint64_t number) { waiting_.erase(number); }
+
+ private:
+  void begin_next() {
+    if (waiting_.empty() || std::exchange(is_running_, true)) {
+      return;
+    }
+    backend_.confirm([self = shared_from_this(), last = last_number_](const rpc::Status& status) {
+      auto& waiting = self->waiting_;
+      while (!waiting.empty() && waiting.begin()->first <= last) {
+        waiting.extract(waiting.begin()).mapped().finish(status);
+      }
+      self->is_running_ = false;
+      self->begin_next();
+    });
+  }
+
+  Backend& backend_;
+  std::map<std::uint64_t, rpc::Reply> waiting_;
+  std::uint64_t last_number_ = 0;
+  bool is_running_ = false;
+};
+
+namespace {
+
 // Buffers the client's messages until this member has applied everything that was committed when
 // the call arrived. Then passes them to the method.
 class DelayedCall final : public rpc::Handler, private rpc::ReplyReceiver {
  public:
-  DelayedCall(ServiceContext& context, const rpc::Method& method, rpc::Call& call)
-      : context_(context), method_(method), call_(call) {
+  DelayedCall(ServiceContext& context, std::shared_ptr<SharedConfirmation> confirmation,
+              const rpc::Method& method, rpc::Call& call)
+      : context_(context), confirmation_(std::move(confirmation)), method_(method), call_(call) {
     channel_->receiver = this;
-    context.backend.confirm([reply = call.reply().with_channel(channel_)](
-                                const rpc::Status& status) { reply.finish(status); });
+    number_ = confirmation_->add(call.reply().with_channel(channel_));
   }
-  ~DelayedCall() override { channel_->end(); }
+  ~DelayedCall() override {
+    confirmation_->remove(number_);
+    channel_->end();
+  }
 
   void on_message(std::string_view bytes) override {
     if (handler_) {
@@ -131,6 +175,8 @@ class DelayedCall final : public rpc::Handler, private rpc::ReplyReceiver {
   }
 
   ServiceContext& context_;
+  const std::shared_ptr<SharedConfirmation> confirmation_;
+  std::uint64_t number_ = 0;
   const rpc::Method& method_;
   rpc::Call& call_;
   std::shared_ptr<rpc::ReplyChannel> channel_ = std::make_shared<rpc::ReplyChannel>();
@@ -145,6 +191,7 @@ class DelayedCall final : public rpc::Handler, private rpc::ReplyReceiver {
 CallChecks::CallChecks(env::Executor& loop, ServiceContext& context, Duration leader_timeout)
     : loop_(loop),
       context_(context),
+      confirmation_(std::make_shared<SharedConfirmation>(context.backend)),
       leader_timeout_(leader_timeout),
       leader_timer_([this](Instant now) { check_leader(now); }) {}
 
@@ -183,7 +230,7 @@ std::unique_ptr<rpc::Handler> CallChecks::begin(const rpc::Method& method, rpc::
     if (!authentication.ok()) {
       call.set_authentication(std::nullopt);
     }
-    return std::make_unique<DelayedCall>(context_, method, call);
+    return std::make_unique<DelayedCall>(context_, confirmation_, method, call);
   }
   return begin_known(context_, method, call);
 }

@@ -26,6 +26,8 @@
 
 namespace quorate::server {
 
+class SharedConfirmation;
+
 class CallChecks {
  public:
   // The number of calls, by type (`unary` or `stream`) and by the client's version.
@@ -57,6 +59,7 @@ class CallChecks {
 
   env::Executor& loop_;
   ServiceContext& context_;
+  const std::shared_ptr<SharedConfirmation> confirmation_;
   const Duration leader_timeout_;
   CallCounts versions_;
   std::vector<LongCall> long_calls_;  // long-running calls, and some that have ended

@@ -173,6 +173,17 @@ TEST_F(CallChecksTest, AnUnknownTokenIsRefused) {
   EXPECT_EQ(get("another"), status_of(fault::kNoLeader));
 }
 
+TEST_F(CallChecksTest, CallsWithUnknownTokensShareOneRequestToTheLeader) {
+  enable_auth();
+  backend.occupy_applier();
+  const int before = backend.reads;
+  for (int i = 0; i < 100; ++i) {
+    TestCall cancelled{"forged"};
+    router.find("/etcdserverpb.KV/Range")->begin(cancelled);
+  }
+  EXPECT_EQ(backend.reads - before, 1);
+}
+
 TEST_F(CallChecksTest, ATokenThatIsKnownToBeInvalidCausesNoDelay) {
   EXPECT_TRUE(get("old").ok()) << "nobody is asked who he is";
   backend.fail_with(fault::kNoLeader);

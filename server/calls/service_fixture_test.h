@@ -104,7 +104,9 @@ class MemoryBackend final : public Backend {
       propose(command, std::move(callback));
     }
   }
+  int reads = 0;
   void read_store(Freshness freshness, StoreReader reader) override {
+    ++reads;
     if (drops_reads_) {
       return;
     }
