@@ -195,15 +195,16 @@ std::optional<std::string> JsonWebTokens::user_of(std::string_view token, std::i
   constexpr std::size_t kMaxVerified = 4096;
   auto known = verified_.find(token);
   if (known == verified_.end()) {
+    const std::optional<Verified> verified = verify(token);
+    if (!verified) {
+      return std::nullopt;  // not cached, because anybody can send such tokens
+    }
     if (verified_.size() == kMaxVerified) {
       verified_.clear();
     }
-    known = verified_.emplace(token, verify(token)).first;
+    known = verified_.emplace(token, *verified).first;
   }
-  if (!known->second) {
-    return std::nullopt;
-  }
-  const Verified& claims = *known->second;
+  const Verified& claims = known->second;
   const bool is_current =
       claims.not_before <= static_cast<double>(now) && static_cast<double>(now) < claims.expires;
   const bool knows_rules = claims.revision >= static_cast<double>(revision);

@@ -67,7 +67,7 @@ class JsonWebTokens {
   Key private_key_;
   // The server checks a token several times for each request, and a signature costs more than a
   // put. An invalid token has no claims here.
-  mutable std::map<std::string, std::optional<Verified>, std::less<>> verified_;
+  mutable std::map<std::string, Verified, std::less<>> verified_;
 };
 
 }  // namespace quorate::server
