@@ -138,7 +138,8 @@ class ClientPort::Caller final : private net::FrameStream::Owner {
   void count_buffers() {
     QUORATE_ASSERT(port_.buffered_bytes_ >= buffered_);
     port_.buffered_bytes_ -= buffered_;
-    buffered_ = frames_.reserved() + std::min(frames_.unsent(), kMaxUnread + sent_while_behind_);
+    buffered_ = frames_.reserved() + frames_.handshake_memory() +
+                std::min(frames_.unsent(), kMaxUnread + sent_while_behind_);
     port_.buffered_bytes_ += buffered_;
     port_.limit_buffers();
   }

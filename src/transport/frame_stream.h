@@ -52,6 +52,7 @@ class FrameStream final : private env::StreamEvents {
   }
   void send_frame(FrameType type, bool skippable, std::string_view body);
   [[nodiscard]] std::size_t unsent() const { return stream_->unsent(); }
+  [[nodiscard]] std::size_t handshake_memory() const { return stream_->handshake_memory(); }
   [[nodiscard]] std::size_t reserved() const { return reader_.reserved(); }
   [[nodiscard]] std::string peer() const { return stream_->peer(); }
   [[nodiscard]] std::string user() const { return stream_->user(); }
