@@ -30,11 +30,15 @@ void RetryQueue::add(DriverTask task) {
 }
 
 std::vector<DriverTask> RetryQueue::take_batch() {
+  if (left_in_round_ == 0) {
+    left_in_round_ = waiting_.size();
+  }
+  const std::size_t count = std::min(left_in_round_, kRepeatsPerTurn);
+  left_in_round_ -= count;
+  retry_at_ = turn_.now + (left_in_round_ == 0 ? kBetweenRepeats : kBetweenTurns);
   std::vector<DriverTask> requests = std::exchange(waiting_, {});
-  const std::size_t count = std::min(requests.size(), kRepeatsPerTurn);
   const auto postponed = requests.begin() + static_cast<std::ptrdiff_t>(count);
   waiting_.assign(std::make_move_iterator(postponed), std::make_move_iterator(requests.end()));
-  retry_at_ = turn_.now + (waiting_.empty() ? kBetweenRepeats : kBetweenTurns);
   requests.erase(postponed, requests.end());
   return requests;
 }

@@ -2,6 +2,7 @@
 // responses that wait for a connection, until the Raft driver tries them again.
 #pragma once
 
+#include <cstddef>
 #include <vector>
 
 #include "runtime/driver/driver_context.h"
@@ -15,7 +16,10 @@ class RetryQueue {
 
   void add(DriverTask task);
   // Makes the waiting tasks due, because a leader may accept them now.
-  void expedite() { retry_at_ = turn_.now; }
+  void expedite() {
+    retry_at_ = turn_.now;
+    left_in_round_ = 0;
+  }
   // Removes and returns the oldest tasks, as many as one turn may repeat.
   std::vector<DriverTask> take_batch();
 
@@ -28,6 +32,8 @@ class RetryQueue {
   const DriverTurn& turn_;
 
   std::vector<DriverTask> waiting_;
+  // A round repeats each task once, in several turns. This many tasks have not had their turn yet.
+  std::size_t left_in_round_ = 0;
   Instant retry_at_;
 };
 

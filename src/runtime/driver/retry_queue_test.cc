@@ -30,5 +30,19 @@ TEST_F(RetryQueueTest, ManyTasksAreSpreadOverTurnsInTheirOrder) {
   EXPECT_EQ(retries_.due_at(), kNever);
 }
 
+TEST_F(RetryQueueTest, TasksThatKeepWaitingAreRepeatedOnlyOncePerInterval) {
+  for (int i = 0; i < 1100; ++i) {
+    retries_.add(StatusTask{});
+  }
+  std::size_t repeats = 0;
+  for (const Instant end = turn_.now + 1s; turn_.now < end; turn_.now = retries_.due_at()) {
+    for (DriverTask& task : retries_.take_batch()) {
+      retries_.add(std::move(task));
+      ++repeats;
+    }
+  }
+  EXPECT_LE(repeats, 1100U * 40);
+}
+
 }  // namespace
 }  // namespace quorate::driver_test
