@@ -65,12 +65,18 @@ class Timers {
 
   // Starts a timer. After the delay, all members apply `command` once, at the same position in the
   // log. Timers survive restarts and changes of the leader. The result of the command is dropped.
-  template <class Command>
-  TimerId start(Duration delay, const Command& command) {
+  // A delay that is too long for a Duration, such as milliseconds::max(), never expires.
+  template <class Rep, class Period, class Command>
+  TimerId start(std::chrono::duration<Rep, Period> delay, const Command& command) {
+    using Seconds = std::chrono::duration<double>;
+    const bool fits = std::chrono::abs(Seconds{delay}) < Seconds{Duration::max()} / 2;
+    const Duration saturated = fits                ? std::chrono::ceil<Duration>(delay)
+                               : delay.count() > 0 ? Duration::max()
+                                                   : Duration{0};
     std::string bytes;
     machine_.check_timer_version(detail::type_name<Command>(), detail::version_needed_by(command));
     detail::put_command<Machine>(bytes, command, /*is_timer=*/true);
-    return machine_.start_timer(delay, std::move(bytes));
+    return machine_.start_timer(saturated, std::move(bytes));
   }
   // Cancels a timer. Returns false if it has expired or was cancelled before.
   bool cancel(const TimerId& timer) { return machine_.cancel_timer(timer); }

@@ -212,6 +212,26 @@ struct Alarm {
   int count = 0;
 };
 
+struct Forever {
+  using Commands = quorate::Commands<SetAlarm, Ring>;
+  int apply(SetAlarm /*command*/, Timers<Forever>& timers) {
+    timers.start(std::chrono::milliseconds::max(), Ring{});
+    timers.start(std::chrono::hours::max(), Ring{});
+    return rings;
+  }
+  void apply(Ring /*command*/) { ++rings; }
+  int rings = 0;
+};
+
+TEST_F(TypedApiTest, ATimerWithTheLongestDelayNeverExpires) {
+  members_ = {new_member(1)};
+  client_ports_ = {""};
+  const auto forever = quorate::open<Forever>(account_options(0));
+  for (int i = 0; i < 3; ++i) {
+    EXPECT_EQ(*forever->propose(SetAlarm{}).get(), 0);
+  }
+}
+
 TEST_F(TypedApiTest, ACorrectedProgramCanRejectATimerThatHasThrown) {
   members_ = {new_member(1)};
   client_ports_ = {""};
