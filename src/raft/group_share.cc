@@ -70,7 +70,7 @@ std::size_t GroupShare::peers() const {
 // then wait for a slow link or disk. Otherwise they are lost, or the peer does not run this group.
 GroupShare::PeerUse GroupShare::peer_use(std::size_t place) const {
   const Progress& peer = core_.leader()->peers[place];
-  PeerUse use{peer.id(), {}, peer.waits_for(), is_silent(core_, peer)};
+  PeerUse use{peer.id(), {}, peer.waits_for(), is_silent(core_, peer), peer.heard()};
   if (!use.is_silent || !peer.suspect()) {
     use.unacknowledged = peer.unacknowledged();
   }

@@ -69,6 +69,7 @@ class GroupShare {
     SendAmounts unacknowledged{};
     std::optional<SendKind> waits_for;  // the limit that has stopped the leader
     bool is_silent = false;             // the peer has not answered for an election timeout
+    Instant heard = {};                 // when it last answered
   };
   [[nodiscard]] std::size_t peers() const;
   [[nodiscard]] PeerUse peer_use(std::size_t place) const;

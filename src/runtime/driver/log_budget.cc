@@ -4,6 +4,13 @@
 #include <utility>
 
 namespace quorate {
+namespace {
+
+// A peer that receives a snapshot counts as dead after this many election timeouts of silence. A
+// shorter silence must not waste a long transfer, which may itself delay the peer's answers.
+constexpr int kTimeoutsUntilDead = 10;
+
+}  // namespace
 
 void LogBudget::on_old_entries_found(OldEntriesFound& found) {
   waiting_.clear();
@@ -13,6 +20,7 @@ void LogBudget::on_old_entries_found(OldEntriesFound& found) {
     if (replica == nullptr || replica->poisoned()) {
       continue;
     }
+    end_dead_transfers(*replica);
     replica->share().compact_through(old.last);
     groups_.schedule(*replica);
     if (old.is_worth_snapshot) {
@@ -24,6 +32,18 @@ void LogBudget::on_old_entries_found(OldEntriesFound& found) {
   std::ranges::stable_sort(waiting_, {}, &wal::OldEntries::bytes);
   request_snapshots();
   pause_stuck_replicas();
+}
+
+// During a snapshot transfer, the core keeps the later entries, and the applier postpones flushes.
+void LogBudget::end_dead_transfers(Replica& replica) {
+  const Duration limit = kTimeoutsUntilDead * replica.raft().options().election_timeout;
+  for (std::size_t place = 0; place < replica.share().peers(); ++place) {
+    const auto use = replica.share().peer_use(place);
+    if (use.unacknowledged[raft::kSnapshots] > 0 && use.heard + limit <= turn_.now) {
+      groups_.add_event(replica, SnapshotFailed{use.peer});
+      turn_.applier.push_back({replica.id(), SnapshotFetched{}});
+    }
+  }
 }
 
 // If one replica is paused, also pauses those that apply nothing. Each of them would otherwise keep

@@ -31,6 +31,7 @@ class LogBudget {
   void on_disk_space_needed();
 
  private:
+  void end_dead_transfers(Replica& replica);
   void pause_stuck_replicas();
   void request_snapshots();
   void request_snapshot(const wal::OldEntries& old);
