@@ -17,6 +17,7 @@
 #include "quorate/time.h"
 #include "quorate/types.h"
 #include "runtime/peers/peer_requests.h"
+#include "server/cluster/member_condition.h"
 #include "server/grpc/status.h"
 #include "server/stats/server_stats.h"
 #include "server/store/command.h"
@@ -88,7 +89,7 @@ class Backend {
   [[nodiscard]] virtual StoreCondition store_condition() const = 0;
   // Returns whether the store needs a replacement, and the clients have other members to use.
   [[nodiscard]] bool is_damaged_and_not_alone() {
-    return store_condition().needs_replacement() && stats().member_count() > 1;
+    return store_condition().needs_replacement() && condition().member_count > 1;
   }
   // Logs why the store has failed, and returns the error for the client.
   virtual rpc::Status report_store_failure(const Error& why) = 0;
@@ -120,6 +121,8 @@ class Backend {
   // Returns the interface for requests between members. Requires: the runtime is attached.
   [[nodiscard]] virtual PeerRequests& peers() = 0;
   [[nodiscard]] virtual ServerStats& stats() = 0;
+  [[nodiscard]] MemberCondition& condition() { return condition_; }
+  [[nodiscard]] const MemberCondition& condition() const { return condition_; }
   // Adds an action to the audit log that the server has carried out without a client, such as an
   // automatic compaction. The arguments are those of AuditRecord. Thread-safe.
   virtual void audit(const std::string& /*method*/, const std::string& /*request*/) {}
@@ -128,6 +131,9 @@ class Backend {
   // Returns whether this member is a learner that is not promoted automatically. Such a learner
   // refuses most requests.
   [[nodiscard]] virtual bool is_learner() const = 0;
+
+ private:
+  MemberCondition condition_;
 };
 
 }  // namespace quorate::server

@@ -25,7 +25,7 @@ void ClusterBackend::submit(const kv::StoreCommand& command, RequestRoute route,
              callback = std::move(callback)]() mutable {
     // These checks skip the server's own commands. They are few, and some of them remove clients
     // that have left from the queue of a lock.
-    if (!by_server && stats_.disk_is_full()) {
+    if (!by_server && condition().disk_is_full()) {
       callback(status_of(fault::kDiskFull), {});
       return;
     }
@@ -63,7 +63,7 @@ void ClusterBackend::on_proposal_outcome(const std::shared_ptr<WaitingRequest>& 
     return;
   }
   // A node with a full disk refuses commands as busy, but the client should learn the real reason.
-  const bool is_full = outcome.why == Refusal::kBusy && stats_.disk_is_full();
+  const bool is_full = outcome.why == Refusal::kBusy && condition().disk_is_full();
   const rpc::Status status = is_full ? status_of(fault::kDiskFull) : status_of(outcome);
   const bool is_elsewhere =
       route == RequestRoute::kThisMember && status == status_of(fault::kNoLeader);
@@ -163,7 +163,7 @@ Fault ClusterBackend::local_read_error(const Outcome& outcome) const {
   if (outcome.why == Refusal::kBusy) {
     return fault::kTooManyRequests;
   }
-  return stopping_.load() || stats_.is_fenced() ? fault::kStopped : fault::kStoreFailed;
+  return stopping_.load() || condition().is_fenced ? fault::kStopped : fault::kStoreFailed;
 }
 
 // Logs the reason at most once a second, because a failed store fails every request.
@@ -296,7 +296,7 @@ void ClusterBackend::on_vote_or_rejection(GroupId group, const raft::Message& me
 
 void ClusterBackend::on_event(const NodeEvent& event) {
   if (event.kind == NodeEvent::Kind::kFenced || event.kind == NodeEvent::Kind::kRepaired) {
-    stats_.set_fenced(event.kind == NodeEvent::Kind::kFenced);
+    condition().is_fenced = event.kind == NodeEvent::Kind::kFenced;
   }
   if (event.kind == NodeEvent::Kind::kPeerUp || event.kind == NodeEvent::Kind::kPeerDown) {
     loop_.assert_on_loop();
@@ -309,7 +309,7 @@ void ClusterBackend::on_event(const NodeEvent& event) {
     stats_.reached(event.node, event.kind == NodeEvent::Kind::kPeerUp);
   }
   if (event.kind == NodeEvent::Kind::kDiskFull || event.kind == NodeEvent::Kind::kDiskHasSpace) {
-    stats_.log_full(event.kind == NodeEvent::Kind::kDiskFull);
+    condition().log_is_full = event.kind == NodeEvent::Kind::kDiskFull;
   }
   if (settings_.on_event) {
     settings_.on_event(event);
@@ -371,6 +371,7 @@ void ClusterBackend::on_configuration(GroupId group, const Configuration& config
   const auto learners = permanent_learners(configuration, Members::of(configuration));
   is_learner_.store(std::ranges::count(learners, settings_.self) > 0);
   stats_.set_members(configuration.members());
+  condition().member_count = configuration.members().size();
 }
 
 }  // namespace quorate::server

@@ -136,6 +136,7 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   void on_timer_delay(Duration late) override { stats_.heartbeat_delayed(late); }
   void on_traffic(NodeId node, const Traffic& traffic) override {
     stats_.measured(node, traffic);
+    condition().set_log_connection_failing(node, traffic.log_keeps_timing_out);
     transfer_rate_.on_round_trip(node, traffic.round_trip);
   }
   void on_sick_leader(GroupId /*group*/, const SickLeaderRecord& sick) override {

@@ -84,7 +84,7 @@ TEST_F(ClusterBackendTest, AClientLearnsAtOnceThatTheDiskIsFull) {
   event.kind = NodeEvent::Kind::kDiskHasSpace;
   observer.on_event(event);
   EXPECT_EQ(propose(command), status_of(fault::kStopped));
-  backend.stats().store_full(true);
+  backend.condition().store_is_full = true;
   EXPECT_EQ(propose(command), status_of(fault::kDiskFull));
 }
 

@@ -88,7 +88,7 @@ void SpaceMonitor::check(const DiskSpace& disk, const Status& raft_status) {
     configuration_ = {};
     reports_.clear();
   }
-  if (backend_.stats().store_is_full()) {  // the store answers no reads
+  if (backend_.condition().store_is_full) {  // the store answers no reads
     update_own_limit(disk, 0);
     return;
   }

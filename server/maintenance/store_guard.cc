@@ -131,7 +131,7 @@ void StoreGuard::announce_scan(std::int64_t revision, const MemberHashes& hashes
 
 // Calls `done` on any thread. It passes no report if the store cannot be read.
 void StoreGuard::read_report(Freshness freshness, OnReport done) {
-  if (backend_.stats().store_is_full()) {  // the store may not answer
+  if (backend_.condition().store_is_full) {  // the store may not answer
     done(std::nullopt);
     return;
   }

@@ -232,8 +232,9 @@ void Member::make_backend(Duration request_deadline, const MemberHost::TraceWrit
   settings.on_removed = while_running(&Member::on_removed);
   settings.store_condition = [this] { return repair_.condition(); };
   settings.trace = trace;
-  runtime_log_ = std::make_unique<RuntimeLog>(log_, config_.self, config_.is_first_start,
-                                              [this] { return backend_->stats().disk_is_full(); });
+  runtime_log_ = std::make_unique<RuntimeLog>(log_, config_.self, config_.is_first_start, [this] {
+    return backend_->condition().disk_is_full();
+  });
   settings.observers = {runtime_log_.get()};
   if (RuntimeObserver* const observer = host_.observer()) {
     settings.observers.push_back(observer);
@@ -300,7 +301,7 @@ Result<void> Member::open_runtime(RuntimeOptions options) {
   // The store can call this function while the member's actor still waits in Runtime::open().
   const auto on_disk_full = [this,
                              react = while_running(&Member::on_store_disk_full)](bool is_full) {
-    backend_->stats().store_full(is_full);
+    backend_->condition().store_is_full = is_full;
     if (is_full) {
       log_.warn("the disk of the store is full; this member waits for room",
                 {{"data-dir", options_.data_dir}});
@@ -326,7 +327,7 @@ Result<void> Member::open_runtime(RuntimeOptions options) {
   QUORATE_RETURN_IF_ERROR(runtime);
   runtime_ = std::move(*runtime);
   backend_->attach(*runtime_);
-  if (backend_->stats().store_is_full()) {  // the next step of the start needs room on the disk
+  if (backend_->condition().store_is_full) {  // the next step of the start needs room on the disk
     runtime_->delete_spare_segments();
   }
   services_->resume();
@@ -458,7 +459,7 @@ Result<void> Member::on_published(const rpc::Status& status) {
     repair_.on_caught_up();
     events_.ready(options_, config_);
     host_.on_ready();
-  } else if (!backend_->stats().is_fenced()) {  // otherwise the log already contains the cause
+  } else if (!backend_->condition().is_fenced) {  // otherwise the log already contains the cause
     events_.publishing_failed(status, /*is_expected=*/env_.now() < grace_ends_at_);
   }
   return {};
@@ -476,7 +477,7 @@ Result<void> Member::run_checks(const Result<Status>& status) {
   // A stopped replica never continues, so the process must end. The exception is a fenced replica,
   // which has lost entries (rule 12): after a restart, it would vote until a leader notices again
   // that the entries are missing.
-  if (status ? status->at.stopped && !backend_->stats().is_fenced() : has_storage_failed_) {
+  if (status ? status->at.stopped && !backend_->condition().is_fenced : has_storage_failed_) {
     return on_store_failed(
         {ErrorCode::kIo,
          "this member no longer takes part in its cluster, and stops; the log contains the reason. "
@@ -506,9 +507,9 @@ Result<void> Member::run_checks(const Result<Status>& status) {
 
 // A full disk has its own warning.
 void Member::check_log_progress(const BasicStatus& at) {
-  ServerStats& stats = backend_->stats();
+  MemberCondition& condition = backend_->condition();
   const LogDelay delay = commit_watch_.check(at, env_.now());
-  if (stats.set_log_delay(delay) == delay || stats.disk_is_full()) {
+  if (condition.log_delay.exchange(delay) == delay || condition.disk_is_full()) {
     return;
   }
   if (delay == LogDelay::kDisk) {
@@ -575,7 +576,7 @@ void Member::flush_store_if_due() {
 }
 
 bool Member::has_room_to_flush() const {
-  return !backend_->stats().disk_is_full() &&
+  return !backend_->condition().disk_is_full() &&
          (!disk_ || disk_->free >= kRoomToResume + options_.write_buffer_bytes);
 }
 
@@ -588,7 +589,7 @@ Result<void> Member::on_store_disk_full() {
 
 // Ends the member if its store hangs after a full disk. A restart loses nothing.
 Result<void> Member::check_store_resumes() {
-  if (!backend_->stats().store_is_full() || !disk_ || disk_->free < kRoomToResume) {
+  if (!backend_->condition().store_is_full || !disk_ || disk_->free < kRoomToResume) {
     store_blocked_since_ = kNever;
     return {};
   }

@@ -331,7 +331,7 @@ void Console::begin_sample(Instant now) {
   values.set_sync_p50(static_cast<float>(quantile_of(syncs, 0.5)));
   values.set_sync_p99(static_cast<float>(quantile_of(syncs, 0.99)));
   context_.backend.raft_status([this, now, values](const Result<Status>& raft_status) {
-    if (!raft_status || context_.backend.stats().store_is_full()) {
+    if (!raft_status || context_.backend.condition().store_is_full) {
       return;  // the store would not answer, so the charts get a gap
     }
     TimedSample sample{now, values};
@@ -374,7 +374,7 @@ Console::Report Console::report(const Result<Status>& raft_status, std::uint32_t
   own.set_uptime(in_seconds(now - std::min(started_, now)));
   own.set_term(backend.term().value());
   own.set_applied(backend.applied_index().value());
-  own.set_disk_full(backend.stats().disk_is_full());
+  own.set_disk_full(backend.condition().disk_is_full());
   const ServerStats::Values values = backend.stats().values();
   own.set_disk_low(values.disk_is_low);
   own.set_memory_low(values.memory_is_low);
@@ -437,7 +437,7 @@ struct Console::PendingOverview {
 void Console::overview(rpc::Call& call, std::uint32_t max_age,
                        const rpc::TypedReply<OverviewResponse>& answer) {
   loop_.assert_on_loop();
-  if (context_.backend.stats().store_is_full()) {
+  if (context_.backend.condition().store_is_full) {
     answer(status_of(fault::kDiskFull));
     return;
   }

@@ -111,7 +111,7 @@ TEST_F(ConsoleTest, TheOverviewListsTheMostUrgentProblemFirst) {
   propose(kv::PutRequest{"key", std::string(1000, 'v')});
   propose(kv::QuotaRequest{backend.store().bytes() + 100});
   EXPECT_THAT(problems(), testing::ElementsAre(Problem::QUOTA_NEARLY_USED));
-  backend.stats().log_full(true);
+  backend.condition().log_is_full = true;
   kv::AlarmRequest alarm;
   alarm.activate = true;
   alarm.alarm = {7, kv::AlarmKind::kCorrupt};

@@ -49,8 +49,8 @@ constexpr const char* kDamaged = "THE STORE IS DAMAGED; SEE THE LOG";
 // Checks the health of this member. `why` is empty if it is healthy.
 void examine(ServiceContext& context, const std::string& query,
              std::function<void(std::string why)> done) {
-  const ServerStats& stats = context.backend.stats();
-  if (stats.is_fenced()) {
+  const MemberCondition& condition = context.backend.condition();
+  if (condition.is_fenced) {
     done("THE MEMBER IS FENCED; SEE ITS LOG");
     return;
   }
@@ -59,7 +59,7 @@ void examine(ServiceContext& context, const std::string& query,
     done("RAFT NO LEADER");
     return;
   }
-  if (stats.store_is_full() || (!serializable && stats.disk_is_full())) {
+  if (condition.store_is_full || (!serializable && condition.disk_is_full())) {
     done(kFullDisk);
     return;
   }
@@ -75,9 +75,13 @@ void health(ServiceContext& context, const rpc::PageRequest& request, const rpc:
   const bool needs_log = !has(request.query, "serializable=true");
   examine(context, request.query, [&context, needs_log, reply](std::string why) {
     // /readyz still passes, so that a load balancer keeps sending renewals of leases.
-    const LogDelay delay = context.backend.stats().log_delay();
+    const LogDelay delay = context.backend.condition().log_delay;
     if (why.empty() && needs_log && delay != LogDelay::kNone) {
       why = delay == LogDelay::kDisk ? "THE DISK HANGS" : "WRITES ARE NOT COMMITTED";
+    }
+    if (why.empty() && needs_log &&
+        context.backend.condition().is_log_connection_failing(context.backend.leader())) {
+      why = "WRITES DO NOT REACH THE LEADER";
     }
     if (why.empty() && context.backend.store_condition().needs_replacement()) {
       why = kDamaged;
@@ -215,7 +219,7 @@ void describe_versions(ServiceContext& context, std::function<void(std::string j
     done(fmt::format(R"({{"etcdserver":"{}","etcdcluster":"{}","storage":"{}"}})",
                      context.settings.emulated_etcd_version, describe_version(cluster), storage));
   };
-  if (context.backend.stats().store_is_full()) {
+  if (context.backend.condition().store_is_full) {
     respond({});
     return;
   }

@@ -51,7 +51,7 @@ TEST_F(PagesTest, AMemberWithoutALeaderIsAliveButNotReady) {
 
 // While its disk is full, the store does not answer. So the pages must not read it.
 TEST_F(PagesTest, AMemberWithAFullDiskIsAliveButNotHealthy) {
-  backend.stats().store_full(true);
+  backend.condition().store_is_full = true;
   backend.before_looking([] { FAIL() << "it would wait for ever"; });
   EXPECT_EQ(show("/health").body, R"({"health":"false","reason":"THE DISK IS FULL"})");
   EXPECT_EQ(show("/readyz").status, 503);
@@ -59,17 +59,28 @@ TEST_F(PagesTest, AMemberWithAFullDiskIsAliveButNotHealthy) {
   EXPECT_EQ(show("/version").body,
             R"({"etcdserver":"3.5.21","etcdcluster":"not_decided","storage":"unknown"})");
   backend.before_looking(nullptr);
-  backend.stats().store_full(false);
+  backend.condition().store_is_full = false;
   EXPECT_EQ(show("/readyz").status, 200);
 }
 
 // The store can still be read, but does not receive new commands.
 TEST_F(PagesTest, AMemberWhoseLogHasNoSpaceIsNotHealthy) {
-  backend.stats().log_full(true);
+  backend.condition().log_is_full = true;
   EXPECT_EQ(show("/health").body, R"({"health":"false","reason":"THE DISK IS FULL"})");
   EXPECT_EQ(show("/health", "serializable=true").status, 200);
-  backend.stats().log_full(false);
+  backend.condition().log_is_full = false;
   EXPECT_EQ(show("/health").status, 200);
+}
+
+TEST_F(PagesTest, AMemberWhoseWritesDoNotReachTheLeaderIsNotHealthyButReady) {
+  backend.condition().set_log_connection_failing(NodeId{8}, true);
+  EXPECT_EQ(show("/health").status, 200) << "that peer is not the leader";
+  backend.condition().set_log_connection_failing(backend.leader(), true);
+  EXPECT_EQ(show("/health").body,
+            R"({"health":"false","reason":"WRITES DO NOT REACH THE LEADER"})");
+  EXPECT_EQ(show("/health", "serializable=true").status, 200);
+  EXPECT_EQ(show("/readyz").status, 200);
+  EXPECT_EQ(show("/livez").status, 200);
 }
 
 TEST_F(PagesTest, AMemberWhoseStoreDoesNotAnswerIsAlive) {
@@ -80,10 +91,10 @@ TEST_F(PagesTest, AMemberWhoseStoreDoesNotAnswerIsAlive) {
 
 TEST_F(PagesTest, AMemberWithADamagedStoreIsNotHealthyAndIsOnlyReadyIfItIsAlone) {
   backend.set_condition({.files = StoreCondition::Files::kCorrupt});
-  backend.stats().set_members({backend.self()});
+  backend.condition().member_count = 1;
   EXPECT_EQ(show("/health").status, 503);
   EXPECT_EQ(show("/readyz").status, 200);
-  backend.stats().set_members({backend.self(), NodeId{8}});
+  backend.condition().member_count = 2;
   EXPECT_EQ(show("/readyz").status, 503);
 }
 

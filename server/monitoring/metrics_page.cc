@@ -173,6 +173,13 @@ void add_repairs(PrometheusWriter& text, const ServerStats::Values& values) {
            label("folder", outvoted.empty() ? "none" : outvoted.front()));
 }
 
+void add_member_condition(PrometheusWriter& text, const MemberCondition& condition) {
+  text.gauge("quorate_store_disk_full", "1 while the disk of the store is full.",
+             condition.store_is_full.load());
+  text.gauge("quorate_log_disk_full", "1 while the disk of the Raft log is full.",
+             condition.log_is_full.load());
+}
+
 void add_store_condition(PrometheusWriter& text, const StoreCondition& condition) {
   text.gauge("quorate_store_damaged",
              "1 while a file of the store is damaged, or has been unreadable for a minute.",
@@ -196,10 +203,6 @@ void add_measures(PrometheusWriter& text, NodeId self, const ServerStats::Values
     text.begin(kMachineWork[i].name, MetricKind::kHistogram, kMachineWork[i].help);
     text.add(values.machine_work[i]);
   }
-  text.gauge("quorate_store_disk_full", "1 while the disk of the store is full.",
-             values.store_is_full);
-  text.gauge("quorate_log_disk_full", "1 while the disk of the Raft log is full.",
-             values.log_is_full);
   text.counter("etcd_server_heartbeat_send_failures_total",
                "Heartbeats that this member has sent too late as the leader.",
                values.late_heartbeats);
@@ -509,6 +512,7 @@ std::string write_page(const Sources& from, const Status& raft_status,
     add_store(text, *stored);
   }
   add_measures(text, from.context.backend.self(), from.context.backend.stats().values());
+  add_member_condition(text, from.context.backend.condition());
   add_store_condition(text, from.context.backend.store_condition());
   add_log_metrics(text, from.context.dropped_log_lines());
   add_watches(text, from.watches.sizes());
@@ -547,12 +551,12 @@ void show(const Sources& from, const rpc::Reply& reply) {
     return;
   }
   from.context.backend.raft_status([from, reply](Result<Status> raft_status) {
-    const ServerStats& stats = from.context.backend.stats();
-    if (!raft_status && !stats.is_fenced()) {
+    const MemberCondition& condition = from.context.backend.condition();
+    if (!raft_status && !condition.is_fenced) {
       show_error(reply, raft_status.error().message);
       return;
     }
-    if (!raft_status || stats.store_is_full() || stats.is_fenced()) {
+    if (!raft_status || condition.store_is_full || condition.is_fenced) {
       show_page(from, reply, raft_status.value_or(Status{}), {});  // a repair has no status
       return;
     }

@@ -45,7 +45,7 @@ std::string json_of_member(const pb::Member& member) {
 // Passes the JSON text of /members to `done`, or an empty text if the members are unknown.
 void describe_members(ServiceContext& context, const std::function<void(std::string)>& done) {
   context.backend.raft_status([&context, done](const Result<Status>& raft) {
-    if (!raft || context.backend.stats().store_is_full()) {
+    if (!raft || context.backend.condition().store_is_full) {
       done({});
       return;
     }

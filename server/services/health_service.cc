@@ -21,7 +21,7 @@ void check(ServiceContext& context, const Answered& answered) {
                                : grpc_health::HealthCheckResponse::NOT_SERVING);
     answered(response);
   };
-  if (context.backend.stats().disk_is_full() || context.backend.is_damaged_and_not_alone()) {
+  if (context.backend.condition().disk_is_full() || context.backend.is_damaged_and_not_alone()) {
     respond(false);
     return;
   }

@@ -36,7 +36,7 @@ TEST_F(HealthServiceTest, TheServerAsAWholeIsServing) {
 }
 
 TEST_F(HealthServiceTest, AServerWithAFullDiskIsNotServing) {
-  backend.stats().store_full(true);
+  backend.condition().store_is_full = true;
   EXPECT_EQ(
       call<HealthCheckResponse>("/grpc.health.v1.Health/Check", request_of("")).response.status(),
       HealthCheckResponse::NOT_SERVING);
@@ -44,7 +44,7 @@ TEST_F(HealthServiceTest, AServerWithAFullDiskIsNotServing) {
 }
 
 TEST_F(HealthServiceTest, AServerWithAFullLogIsNotServing) {
-  backend.stats().log_full(true);
+  backend.condition().log_is_full = true;
   EXPECT_EQ(first_of_watch(""), HealthCheckResponse::NOT_SERVING);
 }
 

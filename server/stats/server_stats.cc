@@ -42,26 +42,6 @@ void ServerStats::heartbeat_delayed(Duration late) {
   }
 }
 
-void ServerStats::store_full(bool full) {
-  const MutexLock lock{mutex_};
-  values_.store_is_full = full;
-}
-
-bool ServerStats::store_is_full() const {
-  const MutexLock lock{mutex_};
-  return values_.store_is_full;
-}
-
-void ServerStats::log_full(bool full) {
-  const MutexLock lock{mutex_};
-  values_.log_is_full = full;
-}
-
-bool ServerStats::disk_is_full() const {
-  const MutexLock lock{mutex_};
-  return values_.store_is_full || values_.log_is_full;
-}
-
 void ServerStats::set_disk_low(bool is_low) {
   const MutexLock lock{mutex_};
   values_.disk_is_low = is_low;
@@ -111,11 +91,6 @@ void ServerStats::set_outvoted_stores(std::vector<std::string> folders) {
 void ServerStats::set_members(std::vector<NodeId> members) {
   const MutexLock lock{mutex_};
   members_ = std::move(members);
-}
-
-std::size_t ServerStats::member_count() const {
-  const MutexLock lock{mutex_};
-  return members_.size();
 }
 
 void ServerStats::measured(NodeId peer, const Traffic& traffic) {

@@ -2,7 +2,6 @@
 // It also reports slow operations for the log. Thread-safe.
 #pragma once
 
-#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -48,9 +47,6 @@ struct SlowLimits {
 // Returns an empty histogram for one sample of the console. Its buckets range from 16 µs to 8 s.
 inline Histogram sample_histogram() { return {std::chrono::microseconds{16}, 20}; }
 
-// What the entries of this member have waited for since several seconds, if anything.
-enum class LogDelay : std::uint8_t { kNone, kDisk, kQuorum };
-
 // A member that was refused, because it uses a peer URL that is not registered (ADR 45).
 struct RefusedMember {
   NodeId id;
@@ -94,8 +90,6 @@ class ServerStats {
     std::uint64_t leases_ended = 0;  // expired leases that this leader has revoked
     std::uint64_t leases_renewed = 0;
     std::map<std::pair<NodeId, raft::Symptom>, std::uint64_t> sick_leaders;  // their handovers
-    bool store_is_full = false;
-    bool log_is_full = false;
     bool disk_is_low = false;    // the store is near this member's own limit, or above it
     bool memory_is_low = false;  // the index is near its share of the memory budget, or above it
     std::vector<std::string> outvoted_stores;  // the folders that wait for an operator
@@ -111,18 +105,8 @@ class ServerStats {
   void worked(MachineWork what, Duration took);
   // Records how late this leader has sent its heartbeats.
   void heartbeat_delayed(Duration late);
-  // Sets whether the disk of the store is full. While it is, the store answers no requests.
-  void store_full(bool full);
-  [[nodiscard]] bool store_is_full() const;
-  // Sets whether the disk of the log is full. While it is, this member applies no new commands.
-  void log_full(bool full);
-  // Returns whether the disk of the store or of the log is full.
-  [[nodiscard]] bool disk_is_full() const;
   void set_disk_low(bool is_low);
   void set_memory_low(bool is_low);
-  // Returns the previous value.
-  LogDelay set_log_delay(LogDelay delay) { return log_delay_.exchange(delay); }
-  [[nodiscard]] LogDelay log_delay() const { return log_delay_; }
   void count_sick_leader(NodeId member, raft::Symptom symptom) {
     const MutexLock lock{mutex_};
     ++values_.sick_leaders[{member, symptom}];
@@ -137,13 +121,9 @@ class ServerStats {
     const MutexLock lock{mutex_};
     values_.resources = std::move(resources);
   }
-  // Sets whether the replica is fenced (NodeEvent::Kind::kFenced).
-  void set_fenced(bool fenced) { is_fenced_ = fenced; }
-  [[nodiscard]] bool is_fenced() const { return is_fenced_; }
   // Sets the members of the cluster. values() omits all other peers. They are measured
   // nevertheless, because this member may not know yet that they were added.
   void set_members(std::vector<NodeId> members);
-  [[nodiscard]] std::size_t member_count() const;
   void measured(NodeId peer, const Traffic& traffic);
   // Sets whether a peer is connected.
   void reached(NodeId peer, bool reached);
@@ -175,8 +155,6 @@ class ServerStats {
   void was_slow(Duration took, const char* prefix, std::string request);
 
   const SlowLimits limits_;
-  std::atomic<bool> is_fenced_ = false;
-  std::atomic<LogDelay> log_delay_ = LogDelay::kNone;
   mutable Mutex mutex_;
   Values values_ QUORATE_GUARDED_BY(mutex_);
   Histogram recent_syncs_ QUORATE_GUARDED_BY(mutex_) = sample_histogram();

@@ -241,10 +241,10 @@ void OutboundConnection::run(Instant now) {
       dial();
       return;
     case OutboundState::kDialing:
-      fail({ErrorCode::kIo, "cannot connect to " + name() + ": no response"});
+      time_out("cannot connect to " + name() + ": no response");
       return;
     case OutboundState::kGreeting:
-      fail({ErrorCode::kIo, name() + " does not respond to the handshake"});
+      time_out(name() + " does not respond to the handshake");
       return;
     case OutboundState::kUp:
       ping(now);
@@ -272,8 +272,7 @@ void OutboundConnection::ping(Instant now) {
   const auto& options = context_.options;
   if (unanswered_ >= options.max_unanswered + round_trip_ / options.ping_interval) {
     ++context_.counters.silent;
-    fail({ErrorCode::kIo,
-          name() + " did not answer " + std::to_string(unanswered_) + " consecutive pings"});
+    time_out(name() + " did not answer " + std::to_string(unanswered_) + " consecutive pings");
     return;
   }
   ++unanswered_;
@@ -323,6 +322,11 @@ Duration OutboundConnection::next_delay() {
   }
   ++failures_;
   return context_.random.between(delay / 2, delay);
+}
+
+void OutboundConnection::time_out(std::string why) {
+  context_.events.timed_out(peer_, channel_);
+  fail({ErrorCode::kIo, std::move(why)});
 }
 
 void OutboundConnection::fail(const Error& why) {

@@ -126,6 +126,7 @@ class OutboundConnection final : private FrameStream::Owner {
   void ping(Instant now);
   void pong();
   bool is_moving();
+  void time_out(std::string why);
   void fail(const Error& why);
   void lose(const Error& why, Duration retry);
   [[nodiscard]] Hello hello() const;

@@ -114,6 +114,9 @@ class TransportEvents {
   virtual void refused_caller(const Hello& /*caller*/) {}
   // The peer has answered a ping on this channel after `round_trip`. Not every ping is measured.
   virtual void answered(NodeId /*peer*/, Channel /*channel*/, Duration /*round_trip*/) {}
+  // The peer has not answered the pings, the dial or the handshake of this channel in time.
+  // disconnected() or connect_failed() follows.
+  virtual void timed_out(NodeId /*peer*/, Channel /*channel*/) {}
   // Reports a problem and its solution as text for the log. Problems of the same kind are reported
   // at most once a minute. `peer` is kNoNode if it is unknown.
   virtual void on_problem(Problem problem, NodeId peer, const std::string& text) = 0;

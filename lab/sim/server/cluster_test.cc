@@ -254,7 +254,7 @@ TEST_F(StoreMembers, PutsStopOnlyWhileTheIndexFillsTheMemoryOfAMajority) {
 
 TEST_F(StoreMembers, ALeaderWithAFullDiskRefusesItsOwnWritesButAcceptsForwardedOnes) {
   machine(leader).disk().set_quota(machine(leader).disk().used_bytes());
-  for (int left = 1000; !member(leader)->backend().stats().disk_is_full(); --left) {
+  for (int left = 1000; !member(leader)->backend().condition().disk_is_full(); --left) {
     ASSERT_GT(left, 0);
     ASSERT_TRUE(put(follower, 1, 10'000).ok());
   }
@@ -279,7 +279,7 @@ TEST_F(StoreMembers, AChangeOfMembersThatItsClientHasGivenUpDoesNotHappenMuchLat
   call.reset();
   shared.stalled_store = nullptr;
   world.run_for(std::chrono::seconds{5});
-  EXPECT_EQ(member(leader)->backend().stats().member_count(), 3U);
+  EXPECT_EQ(member(leader)->backend().condition().member_count, 3U);
 }
 
 // Members with a lease of two seconds.
@@ -319,7 +319,7 @@ class StoreLease : public StoreMembers {
       send_put(i % 3, server::server_caller(), "v", std::make_shared<std::vector<rpc::Status>>());
       ASSERT_EQ(renew(i % 3), 2) << "renewal " << i;
     }
-    EXPECT_EQ(member(leader)->backend().stats().log_delay(), server::LogDelay::kDisk);
+    EXPECT_EQ(member(leader)->backend().condition().log_delay, server::LogDelay::kDisk);
     shared.stalled_store = nullptr;
     world.heal();
     world.run_for(std::chrono::seconds{1});
@@ -327,9 +327,45 @@ class StoreLease : public StoreMembers {
     EXPECT_TRUE(put(follower, 1).ok());
     world.run_for(std::chrono::seconds{4});
     EXPECT_EQ(renew(follower), 0) << "without renewals, the lease must end";
-    EXPECT_EQ(member(leader)->backend().stats().log_delay(), server::LogDelay::kNone);
+    EXPECT_EQ(member(leader)->backend().condition().log_delay, server::LogDelay::kNone);
   }
 };
+
+class LogConnection : public StoreLease {
+ protected:
+  // Sends large puts to the follower. Returns whether it has found its log connection to be
+  // failing.
+  bool fails_while_writing(int seconds) {
+    bool has_failed = false;
+    for (int i = 0; i < 2 * seconds; ++i) {
+      send_put(follower, server::server_caller(), std::string(5000, 'v'),
+               std::make_shared<std::vector<rpc::Status>>());
+      world.run_for(std::chrono::milliseconds{500});
+      has_failed |= is_failing();
+    }
+    return has_failed;
+  }
+  bool is_failing() {
+    return member(follower)->backend().condition().is_log_connection_failing(NodeId{leader + 1});
+  }
+};
+
+TEST_F(LogConnection, FailsWhileLargePacketsAreLostAndRecoversWithoutTraffic) {
+  machine(follower).set_sickness(simenv::Sickness::kLosesLargePackets);
+  EXPECT_TRUE(fails_while_writing(15));
+  world.heal();
+  world.run_for(std::chrono::seconds{20});
+  EXPECT_FALSE(is_failing());
+}
+
+TEST_F(LogConnection, DoesNotFailBecauseThePeerPausesAgainAndAgain) {
+  for (int i = 0; i < 6; ++i) {
+    machine(leader).pause();
+    EXPECT_FALSE(fails_while_writing(3));
+    machine(leader).resume();
+    EXPECT_FALSE(fails_while_writing(2));
+  }
+}
 
 TEST_F(StoreLease, IsRenewedWhileAllDisksHang) { expect_renewals_while_disks_hang({0, 1, 2}); }
 
@@ -651,7 +687,7 @@ TEST_F(StoreMembers, TheFourthRepairWithinADayNeedsAnOperator) {
 TEST_F(StoreMembers, AMemberEndsIfItsStoreStaysBlockedAlthoughTheDiskHasRoom) {
   simenv::Machine& blocked = machine(follower);
   blocked.disk().set_quota(blocked.disk().used_bytes() + (1U << 20U));
-  member(follower)->backend().stats().store_full(true);
+  member(follower)->backend().condition().store_is_full = true;
   world.run_for(std::chrono::seconds{40});
   blocked.disk().set_quota(1U << 30U);
   world.run_for(std::chrono::seconds{29});

@@ -25,6 +25,9 @@ struct Traffic {
   Duration round_trip{0};      // of the last ping
   std::uint64_t sent = 0;      // in bytes, since this node started
   std::uint64_t received = 0;  // in bytes, since this node started
+  // The connection for entries and forwarded commands has timed out again and again lately,
+  // although the peer answers on the control connection.
+  bool log_keeps_timing_out = false;
 };
 
 // The work of state machines whose duration is measured.

@@ -18,6 +18,10 @@ constexpr auto kKnownPeersFrame = net::FrameType{17};
 constexpr Duration kRetirementTime = std::chrono::minutes{1};
 // The highest number of addresses for one node.
 constexpr std::size_t kMaxAddresses = 4;
+// A log connection keeps timing out from its third timeout on, until it has had none for a while.
+// Small pings pass a link with a wrong MTU, so a pong does not prove that the link has recovered.
+constexpr int kRepeatedTimeouts = 3;
+constexpr Duration kTimeoutMemory = std::chrono::seconds{15};
 
 net::Hello hello_of(const TcpPeerTransport::TcpTransportSettings& settings) {
   net::Hello hello;
@@ -130,7 +134,7 @@ Instant TcpPeerTransport::remove_retired_peers() {
   for (auto at = retired_.begin(); at != retired_.end();) {
     auto& [node, until] = *at;
     if (until <= now && !transport_.is_connected(node, Channel::kControl)) {
-      traffic_.erase(node);
+      links_.erase(node);
       transport_.remove_peer(node);
       at = retired_.erase(at);
       continue;
@@ -147,7 +151,7 @@ bool TcpPeerTransport::send(NodeId to, Channel channel, FrameBody body) {
   if (transport_.send(to, channel, kMessagesFrame, body) != net::SendResult::kQueued) {
     return false;
   }
-  traffic_[to].sent += body.size();
+  links_[to].traffic.sent += body.size();
   return true;
 }
 
@@ -258,7 +262,7 @@ void TcpPeerTransport::connect_failed(NodeId peer, Channel channel) {
 
 void TcpPeerTransport::received(NodeId peer, Channel /*channel*/, net::Frame frame) {
   if (frame.type == kMessagesFrame) {
-    traffic_[peer].received += frame.body.size();
+    links_[peer].traffic.received += frame.body.size();
     events_.received(peer, frame.body);
   } else if (frame.type == kKnownPeersFrame) {
     on_known_peers(peer, frame.body);
@@ -267,8 +271,32 @@ void TcpPeerTransport::received(NodeId peer, Channel /*channel*/, net::Frame fra
 
 void TcpPeerTransport::answered(NodeId peer, Channel channel, Duration round_trip) {
   if (channel == Channel::kControl) {
-    traffic_[peer].round_trip = round_trip;
-    events_.on_traffic(peer, traffic_[peer]);
+    Link& link = links_[peer];
+    link.answered_at = env_.now();
+    if (link.log_timed_out_at + kTimeoutMemory <= link.answered_at) {
+      link.log_timeouts = 0;
+    }
+    link.traffic.round_trip = round_trip;
+    link.traffic.log_keeps_timing_out = link.log_timeouts >= kRepeatedTimeouts;
+    events_.on_traffic(peer, link.traffic);
+  }
+}
+
+// Counts the timeouts that only the log channel has. It carries the large packets, so the usual
+// cause is a wrong MTU. A peer that is down, paused or cut off answers on no channel.
+void TcpPeerTransport::timed_out(NodeId peer, Channel channel) {
+  Link& link = links_[peer];
+  const Duration recently = 2 * net::TransportOptions{}.ping_interval;
+  if (channel != Channel::kLog || link.answered_at + recently < env_.now()) {
+    return;
+  }
+  link.log_timed_out_at = env_.now();
+  if (++link.log_timeouts == kRepeatedTimeouts) {
+    settings_.note(
+        {"the log connection to a peer keeps timing out, although the peer is reachable",
+         {{"peer", peer},
+          {"advice",
+           "check the link to that peer for a wrong MTU, packet loss or too little bandwidth"}}});
   }
 }
 
@@ -277,7 +305,7 @@ void TcpPeerTransport::answered(NodeId peer, Channel channel, Duration round_tri
 void TcpPeerTransport::refused(NodeId peer, Channel /*channel*/, const net::HandshakeRefusal& why) {
   if (why.reason == net::RefusalReason::kWrongNode && retired_.contains(peer) &&
       transport_.is_replaced(peer)) {
-    traffic_.erase(peer);
+    links_.erase(peer);
     transport_.remove_peer(peer);
   }
   if (why.reason == net::RefusalReason::kNotAdmitted && settings_.on_refusal) {

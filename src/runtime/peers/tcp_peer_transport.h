@@ -54,6 +54,13 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
   [[nodiscard]] env::Address address() const override { return address_; }
 
  private:
+  struct Link {
+    Traffic traffic;
+    Instant answered_at = Instant::min();  // the last pong on the control channel
+    Instant log_timed_out_at = Instant::min();
+    int log_timeouts = 0;
+  };
+
   TcpPeerTransport(env::Env& env, env::Actor& actor, TcpTransportSettings settings,
                    KnownPeers& known_peers, PeerTransportEvents& events);
 
@@ -69,6 +76,7 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
   void refused(NodeId peer, Channel channel, const net::HandshakeRefusal& why) override;
   void refused_caller(const net::Hello& caller) override;
   void answered(NodeId peer, Channel channel, Duration round_trip) override;
+  void timed_out(NodeId peer, Channel channel) override;
   void on_problem(net::Problem problem, NodeId peer, const std::string& text) override;
 
   Instant remove_retired_peers();
@@ -85,7 +93,7 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
   KnownPeers& known_peers_;
   PeerTransportEvents& events_;
   env::Address address_;
-  std::map<NodeId, Traffic> traffic_;
+  std::map<NodeId, Link> links_;
   // Nodes outside all configurations, and the time until which this node tries to reach them.
   std::map<NodeId, Instant> retired_;
   net::Transport transport_;
