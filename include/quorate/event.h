@@ -47,7 +47,8 @@ struct NodeEvent {
     kQuiescent,  // the group is idle, and sends no heartbeats (NodeOptions::quiesce_after)
     kAwake,      // the group is no longer quiescent
     // The leader `node` has handed over, because the other members commit much faster without it.
-    // `text` has the symptom and the measured delays (docs/library/slow.md#a-sick-leader).
+    // `text` has the symptom, the measured delays and, if one link is bad, its other end
+    // (docs/library/slow.md#a-sick-leader).
     kSickLeader,
     // The state machine has applied nothing for five seconds, or lags so far that this replica
     // accepts no more entries (docs/library/operate.md#a-state-machine-is-slow-or-hangs).

@@ -28,6 +28,7 @@ enum class Health : std::uint8_t {
   kDiskFailed,     // the disk has failed, which affects all groups of the node
   kInternalError,  // a bug in Quorate has stopped the group on this node
   kStalled,        // the state machine hangs or is too slow; this ends when it keeps up again
+  kDiskFull,       // there is no space for the log, or for a snapshot that this replica needs
 };
 QUORATE_API const char* describe(Health health);
 

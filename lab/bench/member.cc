@@ -268,10 +268,10 @@ void MemberProcess::create(const Answer& answer, std::uint64_t first, std::uint6
 
 void MemberProcess::applied(const Answer& answer, GroupId group) {
   if (group == GroupId{}) {
-    node_->statuses([answer](const std::vector<std::pair<GroupId, Status>>& statuses) {
+    node_->statuses(kAllGroups, [answer](const std::vector<ReplicaStatus>& statuses) {
       std::uint64_t sum = 0;
-      for (const auto& [id, status] : statuses) {
-        sum += status.at.applied.value();
+      for (const ReplicaStatus& status : statuses) {
+        sum += status.core ? status.core->at.applied.value() : 0;
       }
       answer.ok(std::to_string(sum));
     });

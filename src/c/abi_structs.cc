@@ -178,6 +178,7 @@ static_assert(static_cast<std::uint32_t>(NodeEvent::Kind::kCaughtUp) + 1 ==
               QUORATE_EVENT_CAUGHT_UP);
 static_assert(static_cast<std::uint32_t>(NodeEvent::Kind::kFenced) + 1 == QUORATE_EVENT_FENCED);
 static_assert(static_cast<std::uint32_t>(Health::kStalled) == QUORATE_HEALTH_STALLED);
+static_assert(static_cast<std::uint32_t>(Health::kDiskFull) == QUORATE_HEALTH_DISK_FULL);
 static_assert(kMaxCommandBytes == QUORATE_MAX_COMMAND_BYTES);
 
 quorate_status status_of_refusal(Refusal why) {

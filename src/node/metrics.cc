@@ -75,7 +75,8 @@ struct Gauge {
 constexpr std::array kGauges{
     Gauge{"quorate_group_health",
           "0 if the group works on this node. Otherwise 1: fenced, 2: the state machine has "
-          "failed, 3: the disk has failed, 4: a bug, 5: the state machine hangs or is too slow.",
+          "failed, 3: the disk has failed, 4: a bug, 5: the state machine hangs or is too slow, 6: "
+          "the disk is full.",
           [](const GroupStatus& g) { return static_cast<std::uint64_t>(g.health); }},
     Gauge{"quorate_group_is_leader", "1 if this node leads the group.",
           [](const GroupStatus& g) { return std::uint64_t{g.role == Role::kLeader}; }},

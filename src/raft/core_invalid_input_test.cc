@@ -426,8 +426,8 @@ TEST(Input, TheNumbersOfSpeedTestsAndHandoversAreLimited) {
   for (const std::uint64_t wrong : {std::uint64_t{0}, kHuge}) {
     EXPECT_THAT(refusal_of(member, 1, SpeedTest{wrong}), HasSubstr("bytes"));
     EXPECT_THAT(refusal_of(member, 1, SpeedTestPassed{wrong}), HasSubstr("bytes"));
-    EXPECT_THAT(refusal_of(member, 1, SickLeader{.handovers = wrong}), HasSubstr("handovers"));
   }
+  EXPECT_THAT(refusal_of(member, 1, SickLeader{.handovers = kHuge}), HasSubstr("handovers"));
   Raft raft = member.raft();
   Output output;
   EXPECT_FALSE(raft.step(member.now(), ForwardingDelayed{n(2), kTooLong}, output).has_value());

@@ -49,8 +49,8 @@ const char* describe(StateChange what) {
       return "woke up";
     case StateChange::kLeaderWasSick:
       return "the leader was sick";
-    case StateChange::kHandoverDidNotHelp:
-      return "the handover did not help";
+    case StateChange::kSlowLeaderStays:
+      return "a slow leader stays";
   }
   return "unknown";
 }

@@ -241,6 +241,11 @@ class Member {
   [[nodiscard]] bool leads() const { return raft_.basic_status().role == Role::kLeader; }
   [[nodiscard]] bool follows() const { return raft_.basic_status().role == Role::kFollower; }
   [[nodiscard]] const Raft& raft() const { return raft_; }
+  // Returns how often this change has occurred.
+  [[nodiscard]] std::ptrdiff_t count(StateChange what) const {
+    return std::ranges::count(changes_, what);
+  }
+  void report_failed_machine(std::uint64_t peer) { raft_.set_applied_by(n(peer), std::nullopt); }
   [[nodiscard]] PeerStatus peer(std::uint64_t id) const {
     for (const PeerStatus& each : raft_.status().peers) {
       if (each.id == n(id)) {
@@ -266,6 +271,7 @@ class Member {
 
   void obey() {
     wake_at_ = output_.wake_at;
+    changes_.insert(changes_.end(), output_.state_changes.begin(), output_.state_changes.end());
     for (const Message& message : output_.send_now) {
       leave(message);
     }
@@ -301,6 +307,7 @@ class Member {
   Instant wake_at_ = kNever;
   Raft raft_;
   Output output_;
+  std::vector<StateChange> changes_;
   std::vector<Persist> writes_;
   WriteNumber durable_;
   std::vector<Entry> disk_;

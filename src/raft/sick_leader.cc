@@ -4,6 +4,7 @@
 #include <bit>
 #include <chrono>
 #include <memory>
+#include <utility>
 
 #include "raft/core.h"
 #include "raft/speed_tester.h"
@@ -15,14 +16,34 @@ namespace {
 constexpr Duration kTimePerEntry{100};
 // The factor by which the writes of a speed test must be faster than the leader.
 constexpr int kSpeedup = 4;
-// The longest pause between the speed tests of a slow leader is 2^3 times persist_timeout. The
-// leader forgets its delays if none has followed for as long.
+// How often the pause between the speed tests of a slow leader doubles.
 constexpr int kMaxTestDoublings = 3;
 // After this many recent handovers, a slow leader waits until the backoff has ended.
 constexpr std::uint64_t kHandoversBeforeBackoff = 4;
 constexpr std::uint64_t kMaxBackoffDoublings = 10;
 // The members forget earlier handovers this many times handover_backoff after the backoff's end.
 constexpr int kBackoffsUntilForgotten = 48;
+
+// The durations of the rule. All of them derive from Options::persist_timeout.
+struct Durations {
+  explicit Durations(const Core& core) : patience(core.options.persist_timeout) {}
+
+  // A leader with this much delay is slow. If it has committed nothing meanwhile, it is blocked.
+  Duration patience;
+  // A speed test takes half of the patience, so a leader that may be blocked requests it this
+  // early.
+  Duration early_test = patience / 2;
+  // The pause after the first speed test, and the time for which a result counts.
+  Duration test_interval = patience;
+  // The limit of the sum of the delays, so that a leader that recovers soon counts as healthy.
+  Duration max_total = 2 * patience;
+  // A leader without commands for this long is idle, and its late heartbeats delay nobody.
+  Duration idle = 2 * patience;
+  // A leader that is slow this soon after a handover has been slow from the start.
+  Duration inheritance = 3 * patience;
+  // The leader forgets its delays if none has followed for this long.
+  Duration memory = patience * (1 << kMaxTestDoublings);
+};
 
 // Returns whether the peers that meet the condition are a majority, with or without the leader.
 bool are_majority(const Core& core, const Leader& leader, bool with_leader, auto condition) {
@@ -32,37 +53,43 @@ bool are_majority(const Core& core, const Leader& leader, bool with_leader, auto
 
 // ---- The backoff
 
+// The handover of a blocked leader neither begins nor extends the backoff for slow leaders.
 void record_handover(Core& core, SickLeaderRecord record) {
-  const std::uint64_t doublings = std::min(record.notice.handovers - 1, kMaxBackoffDoublings);
+  const bool was_slow = record.notice.handovers > 0;
+  const std::uint64_t doublings =
+      was_slow ? std::min(record.notice.handovers - 1, kMaxBackoffDoublings) : 0;
   record.backoff_until = record.at + core.options.handover_backoff * (1 << doublings);
+  if (!was_slow && core.slow_leader != nullptr) {
+    record.backoff_until = std::max(record.backoff_until, core.slow_leader->backoff_until);
+  }
   core.sick_leader = std::make_shared<const SickLeaderRecord>(record);
+  core.slow_leader = was_slow ? core.sick_leader : core.slow_leader;
 }
 
 std::uint64_t recent_handovers(const Core& core) {
-  const SickLeaderRecord* last = core.sick_leader.get();
+  const SickLeaderRecord* last = core.slow_leader.get();
   const Duration memory = kBackoffsUntilForgotten * core.options.handover_backoff;
   return last != nullptr && core.now < last->backoff_until + memory ? last->notice.handovers : 0;
 }
 
-bool may_hand_over_when_slow(const Core& core) {
-  return core.options.slow_leader_handover && (recent_handovers(core) < kHandoversBeforeBackoff ||
-                                               core.sick_leader->backoff_until <= core.now);
+bool is_backing_off(const Core& core) {
+  return recent_handovers(core) >= kHandoversBeforeBackoff &&
+         core.now < core.slow_leader->backoff_until;
 }
 
-// Returns whether this leader has been slow ever since it replaced a sick one. The delays then
+// Returns whether this leader has been slow ever since it replaced a slow one. The delays then
 // follow the role, for example because all members have the same CPU limit.
 bool has_inherited_delays(const Core& core) {
   const SickLeaderRecord* last = core.sick_leader.get();
-  return last != nullptr && last->leader != core.self() &&
+  return last != nullptr && last->leader != core.self() && last->notice.handovers > 0 &&
          last->notice.handovers < kHandoversBeforeBackoff &&
-         core.now < last->at + 3 * core.options.persist_timeout;
+         core.now < last->at + Durations{core}.inheritance;
 }
 
-void back_off(Core& core, Output& output) {
+void back_off(Core& core) {
   SickLeaderRecord record = *core.sick_leader;
   record.notice.handovers = kHandoversBeforeBackoff;
   record_handover(core, record);
-  output.state_changes.push_back(StateChange::kHandoverDidNotHelp);
 }
 
 // ---- The handover
@@ -79,6 +106,21 @@ bool can_win(const Core& core, const Leader& leader, const Progress& candidate) 
            candidate.match();
   };
   return may_succeed(core, candidate) && are_majority(core, leader, /*with_leader=*/false, votes);
+}
+
+// A follower's report shows that its link to the leader is bad, but not which end is at fault. So a
+// third voter succeeds, if one keeps up. Otherwise, the tester does.
+NodeId choose_successor(const Core& core, const Leader& leader, const ObservedDelays& delays) {
+  const Progress* best = nullptr;
+  for (const Progress& peer : leader.peers) {
+    const bool is_suitable = delays.observer != core.self() && peer.id() != delays.observer &&
+                             may_succeed(core, peer) && peer.pace() == ProgressState::kReplicate &&
+                             core.now < peer.heard() + core.options.election_timeout;
+    if (is_suitable && (best == nullptr || peer.match() > best->match())) {
+      best = &peer;
+    }
+  }
+  return best != nullptr ? best->id() : delays.tester;
 }
 
 // Steps down as soon as the successor has all entries. At the deadline, it steps down anyway if any
@@ -161,36 +203,42 @@ void request_speed_test(Core& core, const Leader& leader, ObservedDelays& delays
   }
 }
 
-// Takes the next step of the rule, after the delay `latest` was added to `delays`. A speed test
-// takes half of persist_timeout, so a blocked leader requests it after the first half.
+// Takes the next step of the rule, after the delay `latest` was added to `delays`.
 void react_to_delay(Core& core, Leader& leader, ObservedDelays& delays, Delay latest,
                     Output& output) {
   if (leader.health.handover || waits_for_catch_up(core, leader)) {
     return;
   }
-  const Duration timeout = core.options.persist_timeout;
+  const Durations durations{core};
   const Delay blockade{std::max(latest.time, delays.blocked), latest.bytes};
-  const bool is_slow = delays.total >= timeout && may_hand_over_when_slow(core);
-  const auto hand_over = [&](Delay delay) {
+  const bool is_slow = delays.total >= durations.patience && core.options.slow_leader_handover;
+  const bool may_leave = is_slow && !is_backing_off(core);
+  const Duration since_test = core.now - std::max(delays.tested_at, core.now - durations.memory);
+  const auto hand_over = [&](Delay delay, std::uint64_t handovers) {
+    const NodeId follower = delays.observer != core.self() ? delays.observer : kNoNode;
     leader.health.handover = {
-        delays.tester,
+        choose_successor(core, leader, delays),
         core.now + core.options.transfer_timeout,
-        {delays.symptom, delay.time, delays.result.slowest, recent_handovers(core) + 1}};
+        {delays.symptom, delay.time, delays.result.slowest, handovers, follower}};
     leader.health.next_check = core.now;
     delays.result_expires = Instant::min();
   };
-  if (delays.blocked >= timeout && are_others_faster(core, delays, blockade)) {
-    hand_over(blockade);
-  } else if (is_slow && are_others_faster(core, delays, delays.typical)) {
+  if (delays.blocked >= durations.patience && are_others_faster(core, delays, blockade)) {
+    hand_over(blockade, 0);
+  } else if (may_leave && are_others_faster(core, delays, delays.typical)) {
     if (has_inherited_delays(core)) {
-      back_off(core, output);
+      back_off(core);
     } else {
-      hand_over(delays.typical);
+      hand_over(delays.typical, recent_handovers(core) + 1);
     }
-  } else if (delays.blocked >= timeout / 2 && delays.tested_at + timeout <= core.now) {
+  } else if (delays.blocked >= durations.early_test && since_test >= durations.test_interval) {
     request_speed_test(core, leader, delays, blockade, output);
-  } else if (is_slow && delays.tested_at + timeout * (1 << delays.tests) / 2 <= core.now) {
+  } else if (may_leave && since_test >= durations.test_interval * (1 << delays.tests) / 2) {
     request_speed_test(core, leader, delays, delays.typical, output);
+  }
+  if (is_slow && is_backing_off(core) && delays.blocked < durations.early_test &&
+      !std::exchange(leader.health.has_reported_backoff, true)) {
+    output.state_changes.push_back(StateChange::kSlowLeaderStays);
   }
 }
 
@@ -217,7 +265,7 @@ ObservedDelays& add_delay(const Core& core, LeaderHealth& health, NodeId observe
   };
   delays.typical = {Duration{blend(delays.typical.time.count(), delay.time.count())},
                     blend(delays.typical.bytes, delay.bytes)};
-  delays.total = std::min(delays.total + added, 2 * core.options.persist_timeout);
+  delays.total = std::min(delays.total + added, Durations{core}.max_total);
   if (still_waits) {
     delays.blocked += std::min(added, core.now - health.progress_at);
   }
@@ -242,9 +290,8 @@ void record_progress(const Core& core, LeaderHealth& health) {
       delays.blocked = Duration{0};
     }
   }
-  const Duration memory = core.options.persist_timeout * (1 << kMaxTestDoublings);
   std::erase_if(health.delays, [&](const ObservedDelays& delays) {
-    return delays.counted_until + memory <= core.now;
+    return delays.counted_until + Durations{core}.memory <= core.now;
   });
 }
 
@@ -279,9 +326,9 @@ void measure(Core& core, Leader& leader, Output& output) {
   health.checked_at = core.now;
   const Delay delay{core.now - std::min(sample.began, core.now), sample.bytes};
   const bool is_blocked = has_work && std::max(sample.began, health.progress_at) <
-                                          core.now - core.options.persist_timeout / 2;
+                                          core.now - Durations{core}.early_test;
   const bool is_idle =
-      !has_work && leader.idle_since < core.now - delay.time - 2 * core.options.persist_timeout;
+      !has_work && leader.idle_since < core.now - delay.time - Durations{core}.idle;
   if (is_blocked || (!is_idle && is_delay(core, health, delay.time, sample.last))) {
     ObservedDelays& delays = add_delay(core, health, core.self(), delay, has_work);
     if (2 * delay.time >= delays.typical.time) {  // a short delay may have another cause
@@ -319,7 +366,7 @@ void measure(Core& core, Leader& leader, Output& output) {
 
 Duration head_start_of_others(const Core& core, const Leader& leader) {
   const bool was_delayed = std::ranges::any_of(leader.health.delays, [&](const auto& delays) {
-    return delays.total >= core.options.persist_timeout;
+    return delays.total >= Durations{core}.patience;
   });
   return was_delayed ? 3 * core.options.election_timeout + leader.election_took : Duration{0};
 }
@@ -357,7 +404,7 @@ void on_speed_test_passed(const MessageContext& context, Leader& leader,
       const Duration earlier = delays.tester == tester ? delays.result.round_trip : Duration::max();
       delays.tester = tester;
       delays.result = {result.bytes, result.slowest, std::min(result.round_trip, earlier)};
-      delays.result_expires = core.now + core.options.persist_timeout;
+      delays.result_expires = core.now + Durations{core}.test_interval;
     }
   }
 }

@@ -5,8 +5,9 @@
 //    majority that excludes the leader (speed_tester.h).
 // 3. If every write of the test was four times as fast, and the delays continue, it hands over.
 //
-// A leader that commits nothing always takes these steps. A leader that is only slow takes them
-// rarely if there were several such handovers lately, or if the last one did not help.
+// A blocked leader, which commits nothing, always takes these steps. A leader that is only slow
+// waits for a backoff if several slow leaders have handed over lately, or if the last handover did
+// not help.
 //
 // Safety does not depend on this rule. A mistake here can cause a needless election, or keep a slow
 // leader.
@@ -60,6 +61,17 @@ struct SickHandover {
 // What a leader knows about its own speed. It measures one sample after another. A sample consists
 // of all entries and writes that are pending when it begins, and ends when they are committed and
 // durable here, and a majority has answered.
+//
+// Invariants:
+// - `sample.first <= sample.last`, and `completed` never decreases.
+// - `delays` has at most one record for each observer, and none whose last delay is older than
+//   Durations::memory at the last check.
+// - In each record, `total` is at most Durations::max_total, and `blocked` is 0 whenever
+// `completed`
+//   has just grown.
+// - A passed speed test starts at most one handover, and only before `result_expires`.
+// - While `handover` is set, the leader accepts no commands, takes no samples and requests no
+// tests.
 struct LeaderHealth {
   struct Sample {
     Instant began = kNever;
@@ -76,6 +88,7 @@ struct LeaderHealth {
   Symptom waits_for = Symptom::kSlowReplication;  // what the sample lacked at the last check
   std::vector<ObservedDelays> delays;             // empty while the leader is healthy
   std::optional<SickHandover> handover;
+  bool has_reported_backoff = false;  // StateChange::kSlowLeaderStays occurs once in a term
 };
 
 // Measures the leader's speed, and takes the next step of the rule. The member may be a follower

@@ -357,8 +357,23 @@ TEST(SlowLeader, LetsOnlyTheFollowerWhoseCommandsAreDelayedRunTheTest) {
   ASSERT_TRUE(member.leads());
   member.hear(3, 1, kFastResult);
   keep_leading(member, 100ms, report);
-  EXPECT_EQ(member.sent<TimeoutNow>(3).size(), 1U);
   EXPECT_EQ(member.sent<SickLeader>(2).at(0).symptom, Symptom::kSlowForwarding);
+}
+
+TEST(SlowLeader, HandsOverToAThirdVoterIfOneLinkIsBadAndNamesBothEnds) {
+  for (const bool has_third : {true, false}) {
+    Member member = leading(plain(), fresh());
+    const Instant sent = member.now();
+    const auto report = [&] { member.report_delay(3, member.now() - sent); };
+    keep_leading(member, kPatience + 20ms, report);
+    if (!has_third) {
+      member.report_failed_machine(2);
+    }
+    member.hear(3, 1, kFastResult);
+    keep_leading(member, 100ms, report);
+    EXPECT_EQ(member.sent<TimeoutNow>(has_third ? 2 : 3).size(), 1U);
+    EXPECT_EQ(member.sent<SickLeader>(2).at(0).follower, NodeId{3});
+  }
 }
 
 // ---- The backoff
@@ -400,6 +415,24 @@ TEST(HandoverBackoff, BeginsAfterFourHandoversThatHaveHelped) {
     commit_slowly(member, 5s, 10ms);
     EXPECT_EQ(hands_over_after_slow_commits(member), handovers == 3);
   }
+}
+
+TEST(HandoverBackoff, IsReportedOnceByALeaderThatItKeeps) {
+  Member member = successor_after(4);
+  commit_slowly(member, 10s);
+  EXPECT_EQ(member.count(StateChange::kSlowLeaderStays), 1);
+}
+
+TEST(HandoverBackoff, DoesNotCountBlockedLeaders) {
+  Member blocked = successor_after(3);
+  blocked.propose();
+  accept_everywhere(blocked);
+  keep_leading(blocked, kPatience + 20ms);
+  ASSERT_TRUE(hands_over(blocked));
+  EXPECT_EQ(blocked.sent<SickLeader>(2).at(0).handovers, 0U);
+
+  Member successor = successor_after(0);
+  EXPECT_TRUE(hands_over_after_slow_commits(successor));
 }
 
 TEST(HandoverBackoff, IsForgottenAfterAQuietHour) {

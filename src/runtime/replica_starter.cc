@@ -143,14 +143,12 @@ bool ReplicaStarter::restart_replica(GroupId group) {
     replica = machine_is_ahead(group, replica->open_machine.at.last, recovered->last);
   }
   if (const auto started = start_group(group, std::move(replica), tasks); !started) {
-    const RuntimeEvent::Fields fields{{"error", started.error().message}};
     if (recovered && started.error().code != ErrorCode::kExhausted) {
       start_stopped(group, *recovered, started.error(), tasks);
     } else if (started.error().code == ErrorCode::kCorrupt) {
-      report_event(observer_, NodeEvent::Kind::kMachineFailed, group, "the replica cannot start",
-                   fields);
+      tasks.emplace_back(MachineFailed{group, started.error().message});
     } else {
-      log_note(observer_, group, "the replica cannot start", fields);
+      log_note(observer_, group, "the replica cannot start", {{"error", started.error().message}});
       return false;
     }
   }

@@ -231,6 +231,7 @@ void layout(auto& io, Is<SickLeader> auto& v) {
   io("delay", v.delay);
   io("test_write", v.test_write);
   io("handovers", v.handovers);
+  io("follower", v.follower);
 }
 
 }  // namespace quorate::wire

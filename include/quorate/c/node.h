@@ -357,7 +357,8 @@ typedef enum quorate_health QUORATE_C_ENUM {
   QUORATE_HEALTH_MACHINE_FAILED = 2,  // the state machine has failed; see `trouble`
   QUORATE_HEALTH_DISK_FAILED = 3,     // the disk has failed, which affects all groups of the node
   QUORATE_HEALTH_INTERNAL_ERROR = 4,  // a bug in Quorate has stopped the group on this node
-  QUORATE_HEALTH_STALLED = 5          // the state machine hangs or is too slow; see `trouble`
+  QUORATE_HEALTH_STALLED = 5,         // the state machine hangs or is too slow; see `trouble`
+  QUORATE_HEALTH_DISK_FULL = 6        // no space for the log or a required snapshot; see `trouble`
 } quorate_health;
 
 // The state of a group on this node.

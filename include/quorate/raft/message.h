@@ -361,14 +361,18 @@ struct SickLeader {
   static constexpr std::string_view kName = "sick-leader";
   static constexpr MessageClass kClass = MessageClass::kNotice;
   Symptom symptom = Symptom::kSlowDisk;
-  Duration delay{0};            // how long commands have waited
-  Duration test_write{0};       // the slowest write of the speed test
-  std::uint64_t handovers = 1;  // the number of such handovers lately, including this one
+  Duration delay{0};       // how long commands have waited
+  Duration test_write{0};  // the slowest write of the speed test
+  // The number of slow leaders that have handed over lately, including this one. It is 0 if this
+  // leader was blocked, because such handovers do not count.
+  std::uint64_t handovers = 0;
+  NodeId follower = {};  // with kSlowForwarding, the other end of the link
   void fields(auto&& show) const {
     show("symptom", symptom);
     show("delay", delay);
     show("test_write", test_write);
     show("handovers", handovers);
+    show("follower", follower);
   }
   friend bool operator==(const SickLeader&, const SickLeader&) = default;
 };

@@ -42,8 +42,8 @@ struct QUORATE_API Options {
   // If this is false, a sick leader hands over only if it commits nothing at all.
   bool slow_leader_handover = true;
   // After the handover of a sick leader, a node ignores priorities for this time, which doubles
-  // with each further one. From the fourth on, a leader that is only slow waits as long, too. A
-  // handover that did not help counts as the fourth.
+  // with each further handover of a slow leader. From the fourth on, a slow leader waits as long,
+  // too. A handover that did not help counts as the fourth. Blocked leaders don't count.
   Duration handover_backoff = std::chrono::seconds{75};
   // After a message to a peer, the leader may wait for this time, so that the next message contains
   // more entries. It delays only

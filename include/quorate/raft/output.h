@@ -106,7 +106,7 @@ enum class StateChange : std::uint8_t {
   kBecameQuiescent,      // the group is idle (Options::quiesce_after)
   kWokeUp,               // the group is no longer quiescent
   kLeaderWasSick,        // another member has stepped down as sick (Status::sick_leader)
-  kHandoverDidNotHelp,   // this leader is as slow as the sick one before it, and stays
+  kSlowLeaderStays,      // this leader is slow, but waits for the end of Options::handover_backoff
 };
 QUORATE_API const char* describe(StateChange what);
 

@@ -1,5 +1,5 @@
 // ApplierFeed: passes the committed entries and the received snapshots of one group to the applier,
-// in order. It also notices when the applier makes no progress.
+// in order. It also notices when the applier falls behind.
 #pragma once
 
 #include <atomic>
@@ -23,13 +23,13 @@ class ApplierFeed {
   // Returns whether the applier has begun to restore the newest snapshot.
   [[nodiscard]] bool has_begun_restore() const { return has_begun_restore_ && *has_begun_restore_; }
 
-  // Updates is_stalled(). Must be called in each turn, and at next_stall_check(). A state machine
+  // Updates stall(). Must be called in each turn, and at next_stall_check(). A state machine
   // that has ended does not count as stalled.
   void check_stall(const BasicStatus& at, bool has_ended, Instant now) {
     const bool should_apply = !has_ended && !at.stopped;
     stall_detector_.check(should_apply ? at.committed : at.applied, at.applied, now);
   }
-  [[nodiscard]] bool is_stalled() const { return stall_detector_.is_stalled(); }
+  [[nodiscard]] Stall stall() const { return stall_detector_.stall(); }
   [[nodiscard]] Instant next_stall_check() const { return stall_detector_.next_check(); }
 
  private:

@@ -1,8 +1,8 @@
-// ApplyStallDetector: detects that a state machine has applied nothing for a while, although
-// committed entries are waiting. The usual causes are a disk that hangs without reporting an error,
-// and a command, a query or a callback that blocks.
+// ApplyStallDetector: detects that a state machine does not keep up with the committed entries.
 #pragma once
 
+#include <chrono>
+#include <cstdint>
 #include <utility>
 
 #include "quorate/time.h"
@@ -10,28 +10,52 @@
 
 namespace quorate {
 
+// How far a state machine is behind, from the best to the worst case.
+enum class Stall : std::uint8_t {
+  kNone,
+  // It has a backlog of several seconds, because it is slow or replays its log after a restart.
+  // That is routine, so it only makes a leader look for a successor.
+  kBehind,
+  // Its disk hangs without reporting an error, or a command, a query or a callback blocks.
+  kAppliesNothing,
+  // Its backlog fills the log, so the replica accepts no more entries (LogBudget decides this).
+  kPaused,
+};
+
 class ApplyStallDetector {
  public:
-  // Updates is_stalled(). Must be called when an index changes, and at next_check().
+  static constexpr Duration kBehindAfter = std::chrono::seconds{3};
+  static constexpr Duration kStalledAfter = std::chrono::seconds{5};
+
+  // Updates stall(). Must be called when an index changes, and at next_check().
   void check(Index committed, Index applied, Instant now) {
-    constexpr Duration kTooLong = std::chrono::seconds{5};
-    const bool has_progressed = std::exchange(applied_, applied) != applied;
-    if (has_progressed || applied >= committed || (next_check_ == kNever && !is_stalled_)) {
-      next_check_ = applied < committed ? now + kTooLong : kNever;
-      is_stalled_ = false;
+    const bool was_idle = stalled_at_ == kNever;
+    const bool is_idle = applied >= committed;
+    if (std::exchange(applied_, applied) != applied || was_idle || is_idle) {
+      stalled_at_ = is_idle ? kNever : now + kStalledAfter;
     }
-    if (next_check_ <= now) {
-      next_check_ = kNever;
-      is_stalled_ = true;
+    if (applied >= awaited_ || was_idle || is_idle) {
+      was_late_ = !is_idle && behind_at_ <= now;
+      awaited_ = committed;
+      behind_at_ = is_idle ? kNever : now + kBehindAfter;
     }
+    stall_ = stalled_at_ <= now               ? Stall::kAppliesNothing
+             : was_late_ || behind_at_ <= now ? Stall::kBehind
+                                              : Stall::kNone;
   }
-  [[nodiscard]] bool is_stalled() const { return is_stalled_; }
-  [[nodiscard]] Instant next_check() const { return next_check_; }
+  [[nodiscard]] Stall stall() const { return stall_; }
+  [[nodiscard]] Instant next_check() const {
+    return stall_ == Stall::kNone ? behind_at_ : stall_ == Stall::kBehind ? stalled_at_ : kNever;
+  }
 
  private:
   Index applied_;
-  Instant next_check_ = kNever;
-  bool is_stalled_ = false;
+  Index awaited_;                // an earlier commit index
+  Instant behind_at_ = kNever;   // the deadline for applying `awaited_`
+  Instant stalled_at_ = kNever;  // the deadline for applying any entry
+  bool was_late_ =
+      false;  // it has missed the previous deadline, so it is behind until it meets one
+  Stall stall_ = Stall::kNone;
 };
 
 }  // namespace quorate

@@ -13,10 +13,14 @@ constexpr Duration kProgressCheckInterval = std::chrono::milliseconds{50};
 // becomes a voter, and may then delay commits for as long.
 constexpr Duration kRound = std::chrono::seconds{1};
 // The shortest and the longest pause before a leader tries to transfer the leadership to a voter
-// with a higher priority. A transfer that fails delays commands, so the pause doubles after each
-// attempt.
+// with a higher priority. A transfer delays commands, and may fail or be undone by the next
+// election. So the pause doubles after each attempt, until this member has made none for an hour.
 constexpr Duration kFirstHandoverPause = std::chrono::seconds{1};
-constexpr Duration kMaxHandoverPause = std::chrono::seconds{32};
+constexpr Duration kMaxHandoverPause = std::chrono::minutes{5};
+constexpr Duration kHandoverMemory = std::chrono::hours{1};
+// The time by which a successor must be ahead of a leader with a backlog. A leader that applies
+// nothing thus hands over just when it reports the stall.
+constexpr Duration kMinLead = ApplyStallDetector::kStalledAfter - ApplyStallDetector::kBehindAfter;
 
 // Returns a request whose outcome is ignored. If it fails, the duty is simply due again.
 ReplicaEvent own_request(Event event, Instant deadline) {
@@ -60,7 +64,7 @@ void LeaderDuties::on_configuration(const Raft& raft, const Members& members) {
 }
 
 Instant LeaderDuties::wake_at(const Raft& raft) const {
-  if (!is_stuck_ && !has_learners_to_promote_ && handover_ == nullptr &&
+  if (backlog_ == nullptr && !has_learners_to_promote_ && handover_ == nullptr &&
       command_timer_ == nullptr) {
     return kNever;
   }
@@ -68,7 +72,7 @@ Instant LeaderDuties::wake_at(const Raft& raft) const {
   if (at.role != Role::kLeader || at.stopped) {
     return kNever;
   }
-  return std::min({is_stuck_ ? next_stuck_handover_ : kNever,
+  return std::min({backlog_ != nullptr ? backlog_->next_check : kNever,
                    has_learners_to_promote_ && may_promote(raft) ? next_promotion_ : kNever,
                    // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): it misses this check
                    handover_ != nullptr ? handover_->next : kNever,
@@ -97,20 +101,40 @@ LeaderDuties::Request LeaderDuties::expire_command_timer(const Raft& raft, Drive
 }
 
 // Transfers the leadership, because the leader's heartbeats would otherwise keep the clients at a
-// member that cannot answer them. The successor must have applied the whole backlog with which this
-// member got stuck. Otherwise, members that are all slow or blocked would take turns for ever.
-LeaderDuties::Request LeaderDuties::hand_over_while_stuck(const Raft& raft, Instant now) {
-  if (now < next_stuck_handover_) {
+// member that cannot answer them. The successor must be caught up, and must have been so for a
+// while. Otherwise, members that are equally slow or blocked would take turns.
+LeaderDuties::Request LeaderDuties::hand_over_while_behind(const Raft& raft, Stall stall,
+                                                           Instant now) {
+  const BasicStatus at = raft.basic_status();
+  if (backlog_ == nullptr) {
+    backlog_ = std::make_unique<Backlog>(Backlog{at.committed, now});
+  }
+  Backlog& backlog = *backlog_;
+  if (now < backlog.next_check) {
     return std::nullopt;
   }
-  const Index needed = std::max(committed_when_stuck_, raft.basic_status().applied.next());
-  const NodeId successor =
-      best_successor(raft, {.must_be_responsive = true, .min_applied = needed});
-  if (successor == kNoNode) {
-    next_stuck_handover_ = now + kProgressCheckInterval;
+  backlog.next_check = now + kProgressCheckInterval;
+  const NodeId successor = best_successor(
+      raft,
+      {.must_be_responsive = true, .min_applied = std::max(backlog.target, at.applied.next())});
+  // Any voter that makes progress is better than a leader that makes none, so its target stays.
+  const bool is_target_outdated =
+      stall == Stall::kBehind &&
+      (at.applied >= backlog.target ||
+       (successor == kNoNode && backlog.target_set_at + kMinLead <= now));
+  if (is_target_outdated) {
+    backlog.target = at.committed;
+    backlog.target_set_at = now;
+  }
+  if (successor == kNoNode || is_target_outdated) {
+    backlog.overtaken_at = kNever;
     return std::nullopt;
   }
-  next_stuck_handover_ = now + kFirstHandoverPause;
+  backlog.overtaken_at = std::min(backlog.overtaken_at, now);
+  if (stall != Stall::kPaused && now < backlog.overtaken_at + kMinLead) {
+    return std::nullopt;
+  }
+  backlog.next_check = now + kFirstHandoverPause;
   return own_request(TransferLeadership{{}, successor}, kNever);
 }
 
@@ -120,7 +144,9 @@ LeaderDuties::Request LeaderDuties::hand_over_while_stuck(const Raft& raft, Inst
 LeaderDuties::Request LeaderDuties::prefer_better_leader(const Raft& raft, Instant now) {
   const BasicStatus at = raft.basic_status();
   if (at.role == Role::kLeader && at.term != handover_->term) {
-    *handover_ = {at.term, now + kFirstHandoverPause, kFirstHandoverPause, at.committed};
+    const bool has_tried = now < handover_->tried_at + kHandoverMemory;
+    const Duration pause = has_tried ? handover_->pause : kFirstHandoverPause;
+    *handover_ = {at.term, now + pause, pause, at.committed, handover_->tried_at};
   }
   if (at.role != Role::kLeader || now < handover_->next) {
     return std::nullopt;
@@ -150,6 +176,7 @@ LeaderDuties::Request LeaderDuties::prefer_better_leader(const Raft& raft, Insta
   if (best != nullptr && best->priority > self->priority) {
     handover_->pause = std::min(2 * handover_->pause, kMaxHandoverPause);
     handover_->next = now + handover_->pause;
+    handover_->tried_at = now;
     return own_request(TransferLeadership{{}, best->id}, kNever);
   }
   return std::nullopt;

@@ -14,6 +14,7 @@
 #include "quorate/raft/raft.h"
 #include "raft/successor.h"
 #include "runtime/common/members.h"
+#include "runtime/replica/apply_stall_detector.h"
 #include "runtime/replica/command_admission.h"
 #include "runtime/replica/command_timer.h"
 #include "runtime/replica/driver_turn.h"
@@ -32,21 +33,19 @@ class LeaderDuties {
 
   // Calls `submit` with each request that is due. `submit` must pass the request to the core at
   // once, because the next duty depends on its effect. A member that does not lead has no requests.
-  // `is_stuck` is Replica::is_stuck().
+  // A state machine that has failed counts as Stall::kPaused.
   template <class Submit>
-  void perform(const Raft& raft, const CommandAdmission& admission, bool is_stuck, DriverTurn& turn,
+  void perform(const Raft& raft, const CommandAdmission& admission, Stall stall, DriverTurn& turn,
                Submit submit) {
     const auto submit_if_any = [&submit](Request request) {
       if (request) {
         submit(*request);
       }
     };
-    if (is_stuck && !is_stuck_) {
-      committed_when_stuck_ = raft.basic_status().committed;
-    }
-    is_stuck_ = is_stuck;
-    if (is_stuck) {
-      submit_if_any(hand_over_while_stuck(raft, turn.now));
+    if (stall == Stall::kNone) {
+      backlog_.reset();
+    } else {
+      submit_if_any(hand_over_while_behind(raft, stall, turn.now));
     }
     if (has_learners_to_promote_) {
       submit_if_any(promote_learners(raft, admission, turn.now));
@@ -70,22 +69,29 @@ class LeaderDuties {
     Duration pause{0};
     // The commit index at the last check. A voter that has applied it counts as caught up.
     Index committed;
+    Instant tried_at = Instant::min();  // the last attempt, in any term
   };
 
-  Request hand_over_while_stuck(const Raft& raft, Instant now);
+  // The state of the search for a successor, while the state machine does not keep up.
+  struct Backlog {
+    Index target;  // a recent commit index; a voter that has applied it counts as caught up
+    Instant target_set_at;
+    Instant overtaken_at = kNever;  // since when a voter is caught up, and ahead of this member
+    Instant next_check = Instant::min();
+  };
+
+  Request hand_over_while_behind(const Raft& raft, Stall stall, Instant now);
   Request promote_learners(const Raft& raft, const CommandAdmission& admission, Instant now);
   Request prefer_better_leader(const Raft& raft, Instant now);
   Request expire_command_timer(const Raft& raft, DriverTurn& turn);
 
-  bool is_stuck_ = false;
   bool has_learners_to_promote_ = false;
-  Index committed_when_stuck_;
-  Instant next_stuck_handover_ = Instant::min();
   Instant next_promotion_ = Instant::min();
   Instant round_began_ = Instant::min();  // when the promotion round began (see promote_learners)
   Index round_target_;                    // the commit index when the round began
   Index applied_at_round_;                // the applied index when the round began
   Index applied_target_;                  // the same for the previous round
+  std::unique_ptr<Backlog> backlog_;      // null while the state machine keeps up
   std::unique_ptr<Handover> handover_;    // null unless another member has a higher priority
   std::unique_ptr<CommandTimer> command_timer_;  // null while the state machine has no timer
 };

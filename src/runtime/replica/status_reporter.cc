@@ -10,11 +10,13 @@ namespace {
 std::string advice_for(Symptom symptom) {
   switch (symptom) {
     case Symptom::kSlowDisk:
-      return "check the disk of that member";
+      return "check the disk of that member, and its CPU limit";
     case Symptom::kLateTimers:
       return "check the CPU limit and the load of that member, and whether it swaps";
-    case Symptom::kSlowReplication:
     case Symptom::kSlowForwarding:
+      return "check the link from the follower to that member for packet loss, a wrong MTU or too "
+             "little bandwidth; either end may be at fault";
+    case Symptom::kSlowReplication:
       break;
   }
   return "check the network of that member for packet loss, a wrong MTU or a full link";
@@ -22,8 +24,17 @@ std::string advice_for(Symptom symptom) {
 
 }  // namespace
 
-// A slow replica is paused again and again. So its stall ends only when it has applied its backlog,
-// and at most half as many entries have arrived meanwhile.
+RuntimeEvent::Constant describe(Stall stall) {
+  if (stall == Stall::kPaused) {
+    return "the log is full of unapplied entries, so this replica accepts no more entries until "
+           "its state machine catches up";
+  }
+  if (stall == Stall::kAppliesNothing) {
+    return "the state machine has applied nothing for a while";
+  }
+  return "the state machine keeps up again";
+}
+
 void StatusReporter::follow_stall(RuntimeObserver& observer, GroupId group, const BasicStatus& at,
                                   Stall stall, Index leader_commit, Instant now) {
   constexpr Duration kTimeToResume = std::chrono::seconds{1};
@@ -34,16 +45,23 @@ void StatusReporter::follow_stall(RuntimeObserver& observer, GroupId group, cons
   }
   const Index committed = std::max({at.committed, leader_commit, at.applied});
   const auto backlog = static_cast<std::uint32_t>(committed.value() - at.applied.value());
-  const bool lags_again =
-      stall_ == Stall::kPaused && at.applied >= stalled_until_ && backlog > backlog_ / 2;
-  if (stall != Stall::kNone || lags_again || resumes_at_ != kNever) {
-    stalled_until_ = committed;
+  const auto enter = [&](Phase phase) {
+    phase_ = phase;
+    target_ = committed;
     backlog_ = backlog;
+  };
+  if (stall > Stall::kBehind || resumes_at_ != kNever) {
+    enter(Phase::kStalled);
+  } else if (at.applied < target_ && !at.removed) {
+    phase_ = Phase::kCatchingUp;
+  } else if (reported_ == Stall::kPaused && backlog > backlog_ / 2 && !at.removed) {
+    // A slow replica is paused again and again, so it must also have halved its backlog.
+    enter(Phase::kCatchingUp);
+  } else {
+    enter(Phase::kKeepsUp);
   }
-  const bool has_caught_up = stall == Stall::kNone && resumes_at_ == kNever &&
-                             (at.applied >= stalled_until_ || at.removed);
-  if (stall > stall_ || has_caught_up) {
-    stall_ = stall;
+  if (phase_ == Phase::kKeepsUp || stall > std::max(reported_, Stall::kBehind)) {
+    reported_ = phase_ == Phase::kKeepsUp ? Stall::kNone : stall;
     report_stall_change(observer, group, at.applied);
   }
 }
@@ -51,30 +69,18 @@ void StatusReporter::follow_stall(RuntimeObserver& observer, GroupId group, cons
 void StatusReporter::report_stall_change(RuntimeObserver& observer, GroupId group,
                                          Index applied) const {
   const RuntimeEvent::Field index{"applied", applied.value()};
-  switch (stall_) {
-    case Stall::kNone:
-      report_event(&observer, NodeEvent::Kind::kCaughtUp, group, "the state machine keeps up again",
-                   {index});
-      break;
-    case Stall::kAppliesNothing:
-      report_event(&observer, NodeEvent::Kind::kStalled, group,
-                   "the state machine has applied nothing for a while",
-                   {index,
-                    {"advice",
-                     "unless it restores a large snapshot, check whether its disk hangs, or its "
-                     "thread is blocked"}});
-      break;
-    case Stall::kPaused:
-      report_event(
-          &observer, NodeEvent::Kind::kStalled, group,
-          "the log is full of unapplied entries, so this replica accepts no more entries "
-          "until its state machine catches up",
-          {index,
-           {"advice",
-            "the group has one copy less meanwhile, so stop no other member, and check why "
-            "this state machine is slow, hangs or has failed"}});
-      break;
+  if (reported_ == Stall::kNone) {
+    report_event(&observer, NodeEvent::Kind::kCaughtUp, group, describe(reported_), {index});
+    return;
   }
+  const std::string advice =
+      reported_ == Stall::kPaused
+          ? "the group has one copy less meanwhile, so stop no other member, and check why this "
+            "state machine is slow, hangs or has failed"
+          : "unless it restores a large snapshot, check whether its disk hangs, or its thread is "
+            "blocked";
+  report_event(&observer, NodeEvent::Kind::kStalled, group, describe(reported_),
+               {index, {"advice", advice}});
 }
 
 void StatusReporter::report_if_sick_leader(RuntimeObserver& observer, GroupId group,
@@ -82,21 +88,27 @@ void StatusReporter::report_if_sick_leader(RuntimeObserver& observer, GroupId gr
   if (what == StateChange::kSteppedDownSick || what == StateChange::kLeaderWasSick) {
     const SickLeaderRecord sick = raft.status().sick_leader.value();
     observer.on_sick_leader(group, sick);
+    RuntimeEvent::Fields fields{{"member", sick.leader},
+                                {"symptom", describe(sick.notice.symptom)},
+                                {"delay", sick.notice.delay},
+                                {"delay-without-it", sick.notice.test_write},
+                                {"advice", advice_for(sick.notice.symptom)}};
+    if (sick.notice.follower != kNoNode) {
+      fields.insert(fields.begin() + 1, {"follower", sick.notice.follower});
+    }
     report_event(&observer, NodeEvent::Kind::kSickLeader, group,
                  "a sick leader hands over, because the other members commit faster without it",
-                 {{"member", sick.leader},
-                  {"symptom", describe(sick.notice.symptom)},
-                  {"delay", sick.notice.delay},
-                  {"delay-without-it", sick.notice.test_write},
-                  {"advice", advice_for(sick.notice.symptom)}},
-                 sick.leader);
-  } else if (what == StateChange::kHandoverDidNotHelp) {
+                 std::move(fields), sick.leader);
+  } else if (what == StateChange::kSlowLeaderStays) {
     const SickLeaderRecord sick = raft.status().sick_leader.value();
     log_note(&observer, group,
-             "this leader is as slow as the sick one that it has replaced, so it stays for a while",
+             "this leader is slow, but stays for a while, because recent handovers have not helped "
+             "for long",
              {{"previous-leader", sick.leader},
               {"backoff", sick.backoff_until - sick.at},
-              {"advice", "check whether a leader needs more CPU time or bandwidth than it gets"}});
+              {"advice",
+               "check whether a leader needs more CPU time or bandwidth than it gets; if only this "
+               "member is slow, transfer the leadership"}});
   }
 }
 

@@ -242,9 +242,7 @@ void Snapshotter::begin_transfer(GroupId group, SnapshotOffered& offered) {
   const LogPosition last = install.snapshot.last;
   auto files = open(group, install.snapshot, offered.offer.manifest);
   if (!files) {
-    log_note(
-        observer_, group, "an offered snapshot is refused",
-        {{"peer", offered.from}, {"snapshot", describe(last)}, {"error", files.error().message}});
+    report_failure("an offered snapshot is refused", {group, last}, offered.from, files.error());
     return;
   }
   std::uint64_t bytes = 0;
@@ -293,10 +291,8 @@ void Snapshotter::on_snapshot_piece_received(const SnapshotterTask& task,
   const auto written =
       transfer.files.write(received.piece.file, received.piece.offset, received.piece.bytes.text());
   if (!written) {
-    log_note(observer_, task.group, "a piece of a snapshot cannot be written",
-             {{"peer", transfer.from},
-              {"snapshot", describe(install.snapshot.last)},
-              {"error", written.error().message}});
+    report_failure("a piece of a snapshot cannot be written", {task.group, install.snapshot.last},
+                   transfer.from, written.error());
     transfers_.erase(at);
     return;
   }
@@ -400,10 +396,17 @@ void Snapshotter::seal_transfer(GroupId group, IncomingTransfer& transfer) {
                  {{"peer", transfer.from}, {"snapshot", describe(install.snapshot.last)}});
     driver_.post(CoreEvent{group, Received{std::move(transfer.install)}});
   } else if (!snapshots_.is_ending()) {
-    log_note(observer_, group, "a received snapshot is refused",
-             {{"peer", transfer.from},
-              {"snapshot", describe(install.snapshot.last)},
-              {"error", sealed.error().message}});
+    report_failure("a received snapshot is refused", {group, install.snapshot.last}, transfer.from,
+                   sealed.error());
+  }
+}
+
+void Snapshotter::report_failure(RuntimeEvent::Constant message, const SnapshotName& snapshot,
+                                 NodeId from, const Error& why) {
+  log_note(observer_, snapshot.group, message,
+           {{"peer", from}, {"snapshot", describe(snapshot.last)}, {"error", why.message}});
+  if (why.code == ErrorCode::kExhausted) {
+    driver_.post(NoSpaceForSnapshot{snapshot.group, snapshot.last.index, why.message});
   }
 }
 

@@ -76,6 +76,8 @@ class Snapshotter {
   void report_all_received(NodeId from, const SnapshotName& snapshot);
   void complete_transfer(GroupId group, IncomingTransfer& transfer);
   void seal_transfer(GroupId group, IncomingTransfer& transfer);
+  void report_failure(RuntimeEvent::Constant message, const SnapshotName& snapshot, NodeId from,
+                      const Error& why);
   void repeat_requests();
 
   env::Env& env_;

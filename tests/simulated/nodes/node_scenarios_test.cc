@@ -210,9 +210,9 @@ class ManyGroups : public NodeScenarios {
   // Returns the number of groups that this node leads.
   std::size_t led_by(std::size_t i) {
     auto answer = std::make_shared<std::optional<std::size_t>>();
-    node(i).statuses([answer](const std::vector<std::pair<GroupId, Status>>& all) {
+    node(i).statuses(kAllGroups, [answer](const std::vector<ReplicaStatus>& all) {
       *answer = std::ranges::count_if(
-          all, [](const auto& each) { return each.second.at.role == Role::kLeader; });
+          all, [](const auto& each) { return each.core->at.role == Role::kLeader; });
     });
     EXPECT_TRUE(world.run_until([&] { return answer->has_value(); }, kWaitTimeout));
     return answer->value_or(0);

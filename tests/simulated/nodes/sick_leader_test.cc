@@ -87,6 +87,26 @@ TEST_F(SickLeaders, APriorityBringsTheLeadershipBackMoreAndMoreRarely) {
   EXPECT_EQ(led_by(kPreferred), 1U);
 }
 
+// Each pause causes an ordinary election, so the backoff of sick leaders never begins.
+TEST_F(SickLeaders, APriorityDoesNotKeepPullingTheLeadershipToAMemberThatLosesIt) {
+  start();
+  const auto pause_whenever_it_leads = [this](Duration length) {
+    for (const Instant end = cluster_->world.now() + length; cluster_->world.now() < end;) {
+      if (led_by(kPreferred) == 1) {
+        machine(kPreferred).pause();
+      }
+      write_for(1s, NodeId{2}, 200ms);
+      machine(kPreferred).resume();
+    }
+  };
+  pause_whenever_it_leads(10min);
+  elections_ = 0;
+  pause_whenever_it_leads(10min);
+  EXPECT_LE(elections_, 10U);
+  write_for(6min, NodeId{2}, 1s);
+  EXPECT_EQ(led_by(kPreferred), 1U);
+}
+
 TEST_F(SickLeaders, DistanceAloneDoesNotOverruleAPriority) {
   start();
   Network& network = cluster_->world.network();

@@ -94,6 +94,96 @@ TEST_F(SickShards, ASlowMajoritySlowsTheWritersAndKeepsItsLeader) {
   EXPECT_GT(status(kFirst).applied, Index{1350}) << "of 1,500 that it can apply in this time";
 }
 
+// ---- Leaders with a backlog
+
+class Backlog : public SickShards {
+ protected:
+  // The small cache makes the state machines apply a few commands at a time, so they never stall.
+  void SetUp() override {
+    begin([](NodeOptions& options) { options.cache_bytes = 16U << 10U; });
+    lead(kFirst);
+    slow_command_ = 100ms;
+  }
+  void propose_without_waiting(int commands) {
+    for (int i = 0; i < commands; ++i) {
+      static_cast<void>(put(kFirst, kFirstGroup, 1'000));
+      run_for(2ms);
+    }
+  }
+  void expect_no_alarm() {
+    EXPECT_EQ(events_[Kind::kStalled], 0);
+    for (const NodeId id : {kFirst, kSecond, kThird}) {
+      EXPECT_EQ(status(id).health, Health::kHealthy);
+    }
+  }
+};
+
+TEST_F(Backlog, ANewLeaderGivesWayToAVoterThatIsCaughtUp) {
+  slow_ = {kThird};
+  propose_without_waiting(600);
+  static_cast<void>(leader().transfer(kThird));
+  cluster_->run_until([&] { return status(kThird).role == Role::kLeader; });
+  run_for(7s);
+  EXPECT_NE(status(kThird).role, Role::kLeader);
+  EXPECT_TRUE(cluster_->append("a").done());
+  expect_no_alarm();
+}
+
+TEST_F(Backlog, ALeaderThatReplaysItsLogGivesWayWithoutAnAlarm) {
+  propose_without_waiting(600);
+  stop(kThird);
+  slow_ = {kThird};
+  start(kThird);
+  static_cast<void>(leader().transfer(kThird));
+  cluster_->run_until([&] { return status(kThird).role == Role::kLeader; });
+  run_for(7s);
+  ASSERT_LT(status(kThird).applied, Index{300});
+  EXPECT_NE(status(kThird).role, Role::kLeader);
+  const auto any = [](const Registers& /*state*/) { return true; };
+  EXPECT_TRUE(cluster_->await(cluster_->group(kThird).read(any, ReadKind::kLocal)));
+  expect_no_alarm();
+}
+
+TEST_F(Backlog, ALeaderStaysUnderOverloadAndWhileAllWorkOffTheirBacklogs) {
+  const Term before = term();
+  slow_ = {kFirst, kSecond, kThird};
+  slow_command_ = 30ms;
+  start_load(1'000);
+  run_for(20s);
+  stop_load();
+  run_for(60s);
+  EXPECT_EQ(status(kFirst).applied, status(kFirst).committed);
+  EXPECT_EQ(term(), before);
+  expect_no_alarm();
+}
+
+TEST_F(Backlog, ALeaderStaysAfterAFullRestart) {
+  propose_without_waiting(300);
+  for (const NodeId id : {kFirst, kSecond, kThird}) {
+    machine(id).kill();
+  }
+  slow_ = {kFirst, kSecond, kThird};
+  cluster_->start_all();
+  run_for(2s);
+  const Term before = term();
+  ASSERT_LT(status(kFirst).applied, Index{100});
+  run_for(40s);
+  EXPECT_EQ(term(), before);
+  expect_no_alarm();
+}
+
+TEST_F(Backlog, ALeaderStaysIfItNeedsASecondLongerForOneHugeCommand) {
+  const Term before = term();
+  hanging_ = {kFirst, kSecond, kThird};
+  propose_without_waiting(1);
+  run_for(20s);
+  hanging_ = {kFirst};
+  run_for(1s);
+  hanging_.clear();
+  run_for(5s);
+  EXPECT_EQ(term(), before);
+}
+
 // ---- Health
 
 TEST_F(SickShards, AReplicaIsStalledUntilItKeepsUpAgain) {
@@ -176,6 +266,7 @@ TEST_P(FullDisk, ANodeRecoversAsSoonAsItCanDeleteAPartOfItsLog) {
     write(1, 2'000);
   }
   write(10 * GetParam(), 2'000);
+  EXPECT_EQ(status(kThird).health, Health::kDiskFull);
 
   hanging_restores_.clear();
   failing_snapshots_.clear();
@@ -183,12 +274,73 @@ TEST_P(FullDisk, ANodeRecoversAsSoonAsItCanDeleteAPartOfItsLog) {
   run_for(20s);
   EXPECT_TRUE(cluster_->await(put(kThird, kOtherGroup)).done());
   EXPECT_EQ(cluster_->read(kThird), "a");
+  EXPECT_EQ(status(kThird).health, Health::kHealthy);
   machine(kThird).crash(Survival::kAny);
   start(kThird);
   EXPECT_EQ(cluster_->read(kThird), "a");
 }
 
 INSTANTIATE_TEST_SUITE_P(Causes, FullDisk, ::testing::Range(1, 9));
+
+// ---- Snapshot transfers
+
+// The third node needs a snapshot of 100 KB.
+class Transfer : public SickShards {
+ protected:
+  void prepare(std::uint64_t bytes_per_second) {
+    begin([bytes_per_second](NodeOptions& options) {
+      limit_log(options);
+      options.snapshot_bytes_per_second = bytes_per_second;
+    });
+    lead(kFirst);
+    stop(kThird);
+    for (int i = 0; i < 10; ++i) {
+      const Bytes command =
+          Registers::command(sim::Act::kPut, "k" + std::to_string(i), std::string(10'000, 'x'));
+      ASSERT_TRUE(cluster_->await(leader().propose(command.text())).done());
+    }
+    write(100, 10'000);
+  }
+};
+
+TEST_F(Transfer, AReplicaWithoutSpaceForItsSnapshotIsUnhealthyUntilItHasCaughtUp) {
+  prepare(10'000);
+  start(kThird);
+  SimulatedDisk& disk = machine(kThird).disk();
+  disk.set_quota(disk.used_bytes() + 20'000);
+  run_for(20s);
+  EXPECT_EQ(status(kThird).health, Health::kDiskFull);
+  EXPECT_THAT(status(kThird).trouble, HasSubstr("no space for the snapshot"));
+  disk.set_quota(UINT64_MAX);
+  run_for(90s);
+  EXPECT_EQ(status(kThird).health, Health::kHealthy);
+  EXPECT_TRUE(restored_.contains(kThird));
+}
+
+TEST_F(Transfer, AFollowerThatDiesMeanwhileDoesNotHoldTheLeadersLog) {
+  prepare(10'000);
+  start(kThird);
+  ASSERT_FALSE(restored_.contains(kThird));
+  stop(kThird);
+  run_for(1s);
+  for (int i = 0; i < 30; ++i) {
+    write(10, 5'000);
+    ASSERT_LE(segments_of(kFirst), kMaxSegments);
+  }
+}
+
+TEST_F(Transfer, ASlowOneCompletesAlthoughTheFollowerPausesAndTheLogIsOverItsBudget) {
+  prepare(10'000);
+  start(kThird);
+  for (int i = 0; i < 30; ++i) {
+    machine(kThird).pause();
+    write(20, 5'000);
+    run_for(300ms);
+    machine(kThird).resume();
+    run_for(500ms);
+  }
+  EXPECT_EQ(status(kThird).applied, status(kFirst).applied);
+}
 
 // ---- Groups that cannot commit
 
