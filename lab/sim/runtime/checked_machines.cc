@@ -81,7 +81,10 @@ class CheckedMachines::Checked final : public StateMachine,
       delay_main_group();
       if (group_ == kSimulatedGroup) {
         all_.on_apply_(batch);
-        ++all_.applied_batches_[NodeId{host_.index() + 1}];
+        for (std::size_t i = 0; i < batch.size() && node_.command_delay > Duration{0} && host_.up();
+             ++i) {
+          host_.busy(node_.command_delay);
+        }
       }
       for (std::size_t i = 0; i < batch.size() && is_slow_side_group(); ++i) {
         host_.busy(node_.side_delay);
@@ -224,7 +227,7 @@ void CheckedMachines::repair(World& world, std::size_t machine) {
 void CheckedMachines::heal(World& world) {
   is_healed_ = true;
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
-    nodes_[i].delay = nodes_[i].side_delay = Duration{0};
+    nodes_[i].delay = nodes_[i].command_delay = nodes_[i].side_delay = Duration{0};
     nodes_[i].hangs = false;
     repair(world, i);
   }

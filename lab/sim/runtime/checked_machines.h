@@ -6,7 +6,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
 #include <span>
 #include <utility>
@@ -39,7 +38,10 @@ class CheckedMachines {
 
   void set_hanging(std::size_t machine, bool hangs) { nodes_[machine].hangs = hangs; }
   [[nodiscard]] bool does_any_hang() const;
-  [[nodiscard]] std::map<NodeId, std::uint64_t> applied_batches() const { return applied_batches_; }
+  // Makes each command take this long, until heal().
+  void set_command_delay(std::size_t machine, Duration delay) {
+    nodes_[machine].command_delay = delay;
+  }
   // Makes open(), restore() and apply() fail, so that the replica stops.
   void make_broken(std::size_t machine) { nodes_[machine].is_broken = true; }
   // Ends the failures, because the node has removed the replica.
@@ -50,9 +52,10 @@ class CheckedMachines {
  private:
   class Checked;
   struct NodeState {
-    Duration delay{0};         // how long the main group needs for a batch or a restore
-    Duration side_delay{0};    // how long the first side group needs for each command
-    std::size_t applying = 0;  // the running calls that count against `apply_threads`
+    Duration delay{0};          // how long the main group needs for a batch or a restore
+    Duration command_delay{0};  // how long the main group needs for each command
+    Duration side_delay{0};     // how long the first side group needs for each command
+    std::size_t applying = 0;   // the running calls that count against `apply_threads`
     bool hangs = false;
     bool is_broken = false;
     bool has_failed = false;  // a call has failed because of `is_broken`
@@ -65,7 +68,6 @@ class CheckedMachines {
   RunReport& report_;
   OnApply on_apply_;
   std::vector<NodeState> nodes_;
-  std::map<NodeId, std::uint64_t> applied_batches_;
   bool is_healed_ = false;
 };
 

@@ -30,6 +30,8 @@ namespace {
 
 constexpr GroupId kGroup = kSimulatedGroup;
 constexpr Duration kConvergence = std::chrono::seconds{20};
+// The time in which a new leader with a backlog must hand over (docs/library/guarantees.md).
+constexpr Duration kBacklogHandover = std::chrono::seconds{8};
 
 class Run {
  public:
@@ -79,12 +81,8 @@ class Run {
     }
     run_clients(setup_.length);
     heal();
-    const auto answered = [this] { return are_all_answered(); };
-    const auto wait = [&] { world_.run_until(answered, std::chrono::seconds{1}); };
-    const auto last = [this] {
-      return statuses_.slowest([](const BasicStatus& at) { return !at.stopped; });
-    };
-    if (!reach(world_, std::chrono::minutes{1}, {wait, answered, last, batches()})) {
+    world_.run_for(time_to_drain(setup_.sickness));
+    if (!world_.run_until([this] { return are_all_answered(); }, std::chrono::minutes{1})) {
       report_.note("some requests are never answered" + describe_nodes());
     }
     check_violations();
@@ -414,6 +412,7 @@ class Run {
     groups_.stop();
     membership_.stop();
     world_.heal();
+    setup_.delays.set_slow_disks(world_, false);  // so that every backlog ends in a fixed time
   }
 
   // Damages more data than the nodes can repair. Later results must not contradict earlier ones.
@@ -493,28 +492,21 @@ class Run {
             request_status,
             damages_data() ? std::optional{damaged()} : std::nullopt,
             setup_.witness ? std::optional{damaged()} : std::nullopt,
-            [this](Term term) { return observer_.leader_of(term); }};
-  }
-
-  // Returns the function for Goal::progress.
-  std::function<std::map<NodeId, std::uint64_t>()> batches() {
-    return [this] { return state_machines_.applied_batches(); };
+            [this](Term term) { return observer_.leader_of(term); },
+            setup_.delays.sync > Duration{0}};
   }
 
   // Checks that a majority elects a leader and applies a write in time.
-  void expect_write(const std::string& event) {
-    const Duration bound = time_to_elect(setup_.core, setup_.delays);
+  void expect_write(const std::string& event, Duration extra = {}) {
+    const Duration bound = time_to_elect(setup_.core, setup_.delays) + extra;
     const auto write = std::make_shared<LastWrite>();
     const auto attempt = [&] {
       propose_last_write(write);
       world_.run_for(std::chrono::milliseconds{50});
     };
-    const auto leader = [this] {
-      return statuses_.slowest([](const BasicStatus& at) { return at.role == Role::kLeader; });
-    };
-    if (!reach(world_, bound, {attempt, [&] { return write->done; }, leader, batches()})) {
-      report_.note("no write succeeds within " + sim::to_text(bound) + " after " + event +
-                   ", or after the leader's last progress:" + describe_nodes());
+    if (!repeat_until(world_, bound, attempt, [&] { return write->done; })) {
+      report_.note("no write succeeds within " + sim::to_text(bound) + " after " + event + ":" +
+                   describe_nodes());
     }
   }
 
@@ -581,12 +573,7 @@ class Run {
       }
       world_.run_for(std::chrono::milliseconds{200});
     };
-    const auto last = [&] {
-      return statuses_.slowest(
-          [&](const BasicStatus& at) { return must_agree(at.id.value() - 1); });
-    };
-    return reach(world_, kConvergence + 10 * setup_.delays.round_trip(),
-                 {attempt, agreed, last, batches()});
+    return repeat_until(world_, kConvergence + 10 * setup_.delays.round_trip(), attempt, agreed);
   }
 
   // Waits until the leader has finished the last membership change, and returns the leader's
@@ -596,16 +583,12 @@ class Run {
     const Instant end = world_.now() + kConvergence + 10 * setup_.delays.round_trip();
     while (world_.now() < end) {
       propose_last_write(write);  // as in converge()
-      const auto found = std::make_shared<std::optional<Status>>();
-      if (Runtime* leads = leader() != nullptr ? node(leader()->index()) : nullptr) {
-        leads->status(kGroup, [found](const Result<Status>& status) {
-          *found = status ? std::optional{status.value()} : std::nullopt;
-        });
-      }
-      world_.run_for(std::chrono::milliseconds{10});
-      if (*found && (*found)->at.role == Role::kLeader && !(*found)->at.joint &&
-          (*found)->at.configuration_index <= (*found)->at.committed) {
-        return *found;
+      auto found = leader() != nullptr ? statuses_.of(leader()->index()) : std::nullopt;
+      if (!found) {
+        world_.run_for(std::chrono::milliseconds{10});
+      } else if (found->at.role == Role::kLeader && !found->at.joint &&
+                 found->at.configuration_index <= found->at.committed) {
+        return found;
       }
     }
     return std::nullopt;
@@ -634,7 +617,8 @@ class Run {
   void expect_preferred_leader() {
     const std::optional<Status> status = wait_for_membership();
     const auto leads = [&] { return observer_.leader() == status->configuration.voters.back(); };
-    if (status && !world_.run_until(leads, std::chrono::minutes{2})) {
+    // The pause between transfers doubles while the faults undo them.
+    if (status && !world_.run_until(leads, std::chrono::minutes{2} + setup_.length)) {
       report_.note("the voter with the highest priority does not become the leader:" +
                    describe_nodes());
     } else if (status && status->configuration.voters.size() > 1) {
@@ -681,9 +665,24 @@ class Run {
     }
   }
 
+  // Gives a follower a backlog of a minute. It stays slow until heal().
+  void build_backlog(NodeId follower) {
+    count("lagging follower", 1);
+    observer_.trace_fault("lagging follower");
+    state_machines_.set_command_delay(follower.value() - 1, std::chrono::milliseconds{250});
+    for (int i = 0; i < 240; ++i) {
+      propose_last_write(std::make_shared<LastWrite>());
+      world_.run_for(std::chrono::milliseconds{10});
+    }
+  }
+
   // Kills the leader or cuts its links, unless the group needs it for a majority. The other nodes
   // must elect a new one. If the majority can spare another voter, usually takes it out, too.
   void lose_leader() {
+    setup_.delays.set_slow_disks(world_, true);
+    if (setup_.lagging_follower && leader() != nullptr) {
+      build_backlog(NodeId{(leader()->index() + 1) % setup_.nodes + 1});
+    }
     const std::optional<Status> status = wait_for_membership();
     if (!status) {
       report_.note("a membership change does not finish after the faults have ended:" +
@@ -696,6 +695,7 @@ class Run {
         voters, [&](NodeId id) { return id != leader && statuses_.of(id.value() - 1); });
     if (2 * static_cast<std::size_t>(others) <= voters.size() ||
         (setup_.witness && statuses_.voter_may_lag(leader, NodeId{damaged() + 1}))) {
+      heal();
       return;
     }
     faults_.take_out(machine(leader.value() - 1), random_.below(4));
@@ -704,7 +704,8 @@ class Run {
         2 * static_cast<std::size_t>(others - 1) > voters.size()) {
       faults_.take_out(machine(second.value() - 1), random_.below(4));
     }
-    expect_write("the loss of the leader");
+    expect_write("the loss of the leader",
+                 setup_.lagging_follower ? kBacklogHandover : Duration{0});
     heal();
     if (report_.wrong.empty()) {
       converge();
@@ -780,7 +781,7 @@ class Run {
   PipeliningClients pipelining_{&world_, setup_.seed * 3 + 1,
                                 std::bind_front(&Run::propose_pipelined, this), report_};
   World world_;
-  ReplicaStatuses statuses_{world_, setup_.nodes, [this](std::size_t i) { return node(i); }};
+  ReplicaStatuses statuses_{world_, [this](std::size_t i) { return node(i); }};
   DiskFaults disks_;
   GroupFaults groups_{world_, members_, state_machines_, report_,
                       [this](std::size_t i) { return node(i); }};

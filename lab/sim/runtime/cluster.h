@@ -79,6 +79,8 @@ struct ClusterSetup {
   std::int64_t drift_ppm = 0;          // clocks run too fast or too slow by up to this much
   std::size_t padding = 0;             // bytes added to the values of puts
   Delays delays = {};
+  // The state machine of one follower has a backlog of a minute when the leader is lost.
+  bool lagging_follower = false;
   bool uses_tls = false;
 
   // If set, only the faults and requests with these numbers occur in the run.

@@ -101,6 +101,10 @@ ClusterSetup draw_cluster(std::uint64_t seed, bool needs_disk_faults) {
   if (is_fast && random.one_in(4)) {
     draw_sickness(setup, random);
   }
+  // A backlog that fills a small log pauses the follower, so the group has one copy less.
+  const bool has_large_log =
+      setup.segment_bytes == ClusterSetup{}.segment_bytes && !setup.side_groups;
+  setup.lagging_follower = is_fast && has_large_log && !setup.witness && !random.one_in(4);
   return setup;
 }
 

@@ -144,23 +144,11 @@ void LivenessCheck::probe(Machine& machine) {
     if (std::exchange(node.configuration, configuration) != configuration) {
       disturbed_at_[{&machine, &machine}] = world_.now();
     }
-    if (works) {
-      follow_backlog(machine, status->at);
+    if (works && cluster_.has_slow_disks && status->at.committed > committed_) {
+      committed_ = status->at.committed;
+      written_at_ = world_.now();
     }
   });
-}
-
-// Restarts the time limit for a node that has applied entries since the last probe, but has not
-// reached the end of its backlog yet.
-void LivenessCheck::follow_backlog(const Machine& machine, const BasicStatus& at) {
-  Node& node = nodes_[&machine];
-  if (node.backlog_seen_at < written_at_) {
-    node.backlog_seen_at = world_.now();
-    node.backlog_end = at.committed;
-  }
-  if (std::exchange(node.applied, at.applied) < at.applied && at.applied < node.backlog_end) {
-    disturbed_at_[{&machine, &machine}] = world_.now();
-  }
 }
 
 // Returns false if the machines include the witness, but no voter that could expect its vote for
@@ -213,27 +201,13 @@ void LivenessCheck::check(const std::vector<Machine*>& machines) {
                ", although a majority is healthy: " + names);
 }
 
-bool reach(World& world, Duration bound, const Goal& goal) {
-  std::optional<Index> backlog_end;  // what was committed when the bound first passed
-  for (bool has_backlog = true;;) {
-    std::map<NodeId, std::uint64_t> before = goal.progress();
-    const Instant end = world.now() + bound;
-    while (!goal.is_reached() && world.now() < end && world.violations().empty()) {
-      goal.attempt();
-    }
-    if (goal.is_reached()) {
-      return true;
-    }
-    const std::optional<BasicStatus> at = goal.awaited_replica();
-    if (!has_backlog || !at || (!backlog_end && at->applied >= at->committed)) {
-      return false;
-    }
-    if (goal.progress()[at->id] <= before[at->id]) {
-      return false;
-    }
-    backlog_end = backlog_end.value_or(at->committed);
-    has_backlog = at->applied < *backlog_end;
+bool repeat_until(World& world, Duration bound, const std::function<void()>& attempt,
+                  const std::function<bool()>& is_reached) {
+  const Instant end = world.now() + bound;
+  while (!is_reached() && world.now() < end && world.violations().empty()) {
+    attempt();
   }
+  return is_reached();
 }
 
 }  // namespace quorate::simenv

@@ -2,8 +2,8 @@
 // time, even while faults affect the other machines.
 //
 // A majority is healthy if its nodes run, their disks work, and the links between them are
-// neither cut nor slowed down. A black hole counts as a cut that ends at once. A node is not
-// healthy while its state machine works off the backlog that it had when the writes stopped.
+// neither cut nor slowed down. A black hole counts as a cut that ends at once. On slow disks, the
+// clients can overload the state machines, so a growing commit index counts as a write there.
 //
 // A witness counts, with one exception: it may have entries that all other nodes of the majority
 // lack, because a leader outside of the majority has sent them. It then cannot vote for these
@@ -41,6 +41,11 @@ inline bool is_timeout_too_short(const raft::Options& options, const Delays& del
 inline Duration fault_extension(Duration limit, Duration run) {
   return run >= 2 * limit ? limit * 5 / 4 : Duration{0};
 }
+// Returns for how long a sickness outlasts its end. Data that has entered a narrow link stays slow.
+inline Duration time_to_drain(Sickness sickness) {
+  constexpr auto kBytes = static_cast<Duration::rep>(Network::kWindow);
+  return sickness == Sickness::kNarrowLink ? kBytes * kNarrowByteTime : Duration{0};
+}
 // Returns whether a peer of this leader lacks entries that are committed, or that the leader has
 // sent to the witness.
 bool has_lagging_peer(const Status& leader, NodeId witness);
@@ -60,6 +65,7 @@ class LivenessCheck {
     std::optional<std::size_t> witness = {};
     // Returns the leader of a term. Only a cluster with a witness needs this function.
     std::function<NodeId(Term)> leader_of = {};
+    bool has_slow_disks = false;
   };
 
   // Records a violation in `report` if no write succeeds within `limit`.
@@ -79,9 +85,6 @@ class LivenessCheck {
     LogPosition last;
     // When the node last lacked an entry that another leader had sent to the witness.
     Instant behind_witness_at = Instant::min();
-    Index applied;
-    Index backlog_end;  // the commit index at the first probe after the last successful write
-    Instant backlog_seen_at = Instant::min();
   };
 
   void tick();
@@ -89,7 +92,6 @@ class LivenessCheck {
   void compare_logs(const Node& witness);
   [[nodiscard]] bool is_only_sender(NodeId id, const Node& witness) const;
   void probe(Machine& machine);
-  void follow_backlog(const Machine& machine, const BasicStatus& at);
   [[nodiscard]] bool has_candidate(const std::vector<Machine*>& machines) const;
   [[nodiscard]] bool is_healthy_majority(const std::vector<Machine*>& machines,
                                          Duration period) const;
@@ -102,22 +104,15 @@ class LivenessCheck {
   Instant end_;
   Instant written_at_;  // when the last write succeeded
   Instant probed_at_;
+  Index committed_;  // the highest commit index that a probe has found
   std::map<const Machine*, Node> nodes_;
   // When a fault last affected each link. For a fault of a machine, the key has this machine twice.
   std::map<std::pair<const Machine*, const Machine*>, Instant> disturbed_at_;
 };
 
-// Something that a cluster must reach after its faults have ended, such as a write.
-struct Goal {
-  std::function<void()> attempt;  // is called again and again, and lets simulated time pass
-  std::function<bool()> is_reached;
-  // Returns the status of the replica for which the goal waits. Simulated time may pass meanwhile.
-  std::function<std::optional<BasicStatus>()> awaited_replica;
-  // Returns a count for each node, which grows whenever its state machine applies entries.
-  std::function<std::map<NodeId, std::uint64_t>()> progress;
-};
-// Returns whether the goal is reached within `bound`. No fixed bound covers the backlog of a slow
-// state machine, so the bound begins again as long as the awaited replica works its backlog off.
-bool reach(World& world, Duration bound, const Goal& goal);
+// Calls `attempt`, which must let simulated time pass, until `is_reached` returns true. Returns
+// false if that takes longer than `bound`.
+bool repeat_until(World& world, Duration bound, const std::function<void()>& attempt,
+                  const std::function<bool()>& is_reached);
 
 }  // namespace quorate::simenv

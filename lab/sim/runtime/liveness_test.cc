@@ -52,8 +52,8 @@ TEST(Liveness, AWitnessThatIsAheadCountsOnlyTogetherWithTheLeaderOfItsLastEntry)
 }
 
 // Returns whether the check reports a single node on which no write succeeds for four seconds. The
-// node applies ten entries a second, but at most `applies`, and is always `backlog` entries behind.
-bool reports_slow_node(std::uint64_t backlog, std::uint64_t applies) {
+// node commits ten entries a second, but at most `commits`, and is always 50 entries behind.
+bool reports_slow_node(bool has_slow_disks, std::uint64_t commits) {
   World world{1};
   Machine& machine = world.add("n1");
   machine.run([](env::Env&) { return std::make_unique<Program>(); });
@@ -65,54 +65,19 @@ bool reports_slow_node(std::uint64_t backlog, std::uint64_t applies) {
     const auto steps = (world.now() - begun) / std::chrono::milliseconds{100};
     Status status;
     status.at.id = NodeId{1};
-    status.at.applied = Index{std::min(applies, static_cast<std::uint64_t>(steps))};
-    status.at.committed = Index{status.at.applied.value() + backlog};
+    status.at.applied = Index{std::min(commits, static_cast<std::uint64_t>(steps))};
+    status.at.committed = Index{status.at.applied.value() + 50};
     status.configuration.voters = {NodeId{1}};
     answered(status);
   };
+  cluster.has_slow_disks = has_slow_disks;
   return finds_violation(world, cluster);
 }
 
-TEST(Liveness, ABacklogExcusesANodeOnlyWhileItAppliesTheOldEntries) {
-  EXPECT_FALSE(reports_slow_node(/*backlog=*/50, /*applies=*/1000));
-  EXPECT_TRUE(reports_slow_node(/*backlog=*/50, /*applies=*/10));
-  EXPECT_TRUE(reports_slow_node(/*backlog=*/10, /*applies=*/1000));
-}
-
-// Returns whether a write counts as in time, with a bound of a second. The leader has a backlog of
-// 50 entries, applies `applies` of them at ten a second, and the write succeeds at `done_at`.
-bool is_in_time(std::uint64_t applies, std::chrono::milliseconds done_at) {
-  World world{1};
-  const Instant begun = world.now();
-  const auto applied = [&] {
-    const auto steps = (world.now() - begun) / std::chrono::milliseconds{100};
-    return std::min(applies, static_cast<std::uint64_t>(steps));
-  };
-  const auto leader = [&] {
-    BasicStatus status;
-    status.id = NodeId{1};
-    status.applied = Index{applied()};
-    status.committed = Index{std::max<std::uint64_t>(50, applied() + 1)};
-    return std::optional{status};
-  };
-  return reach(world, std::chrono::seconds{1},
-               {[&] { world.run_for(std::chrono::milliseconds{50}); },
-                [&] { return world.now() >= begun + done_at; }, leader,
-                [&] { return std::map<NodeId, std::uint64_t>{{NodeId{1}, applied()}}; }});
-}
-
-TEST(Liveness, AWriteMayWaitForTheBacklogOfASlowLeader) {
-  EXPECT_TRUE(is_in_time(50, std::chrono::milliseconds{5500}));
-}
-
-TEST(Liveness, ALeaderThatMakesNoProgressGetsNoMoreTime) {
-  EXPECT_TRUE(is_in_time(0, std::chrono::milliseconds{900}));
-  EXPECT_FALSE(is_in_time(0, std::chrono::milliseconds{1500}));
-  EXPECT_FALSE(is_in_time(15, std::chrono::milliseconds{3500}));
-}
-
-TEST(Liveness, EntriesAfterTheBacklogGiveNoMoreTime) {
-  EXPECT_FALSE(is_in_time(1000, std::chrono::milliseconds{6500}));
+TEST(Liveness, OnlySlowDisksLetAGrowingCommitIndexCountAsAWrite) {
+  EXPECT_TRUE(reports_slow_node(/*has_slow_disks=*/false, /*commits=*/1000));
+  EXPECT_FALSE(reports_slow_node(/*has_slow_disks=*/true, /*commits=*/1000));
+  EXPECT_TRUE(reports_slow_node(/*has_slow_disks=*/true, /*commits=*/10));
 }
 
 TEST(Liveness, OnlySlowLinksMakeAnElectionTimeoutTooShort) {

@@ -18,8 +18,8 @@ namespace quorate::simenv {
 class ReplicaStatuses {
  public:
   // `node` returns the node on the machine with an index, or nullptr if it is down.
-  ReplicaStatuses(World& world, std::size_t nodes, std::function<Runtime*(std::size_t)> node)
-      : world_(world), nodes_(nodes), node_(std::move(node)) {}
+  ReplicaStatuses(World& world, std::function<Runtime*(std::size_t)> node)
+      : world_(world), node_(std::move(node)) {}
 
   // Returns nullopt if the node is down, or has no replica of the group.
   std::optional<Status> of(std::size_t i) {
@@ -31,18 +31,6 @@ class ReplicaStatuses {
       world_.run_for(kAnswerTime);
     }
     return *found;
-  }
-
-  // Returns the status of the replica that has applied least, among those that meet the condition.
-  std::optional<BasicStatus> slowest(const std::function<bool(const BasicStatus&)>& condition) {
-    std::optional<BasicStatus> found;
-    for (std::size_t i = 0; i < nodes_; ++i) {
-      const std::optional<Status> status = of(i);
-      if (status && condition(status->at) && (!found || status->at.applied < found->applied)) {
-        found = status->at;
-      }
-    }
-    return found;
   }
 
   // Returns whether a voter lags, or the leader does not report its status. Only the leader and the
@@ -63,7 +51,6 @@ class ReplicaStatuses {
   static constexpr Duration kAnswerTime = std::chrono::milliseconds{10};
 
   World& world_;
-  std::size_t nodes_;
   std::function<Runtime*(std::size_t)> node_;
 };
 

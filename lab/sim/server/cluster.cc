@@ -102,6 +102,7 @@ class StoreRun {
     if (setup_.self_heals && !world_.run_until([this] { return volumes_.idle(); }, kReplaced)) {
       report_.note("a member with an empty disk is not admitted after the faults have ended");
     }
+    setup_.delays.set_slow_disks(world_, false);  // also those of the new members
     clients_.wind_down();
     operator_.wind_down();
     check_world();
@@ -302,11 +303,7 @@ class StoreRun {
     shared_.disks_can_fail = false;
     world_.heal();
     life_cycle_.heal();
-    // With slow disks, the clients can keep every store busy all the time. A new store is no faster
-    // than the others, so it catches up only when the clients have stopped.
-    if (setup_.delays.sync > Duration{0} && !shared_.may_reject_store.empty()) {
-      clients_.wind_down();
-    }
+    setup_.delays.set_slow_disks(world_, false);  // so that every backlog ends in a fixed time
     stores_.heal();
   }
 
@@ -331,8 +328,11 @@ class StoreRun {
         answered(invalid("the member is not healthy"));
       }
     };
-    return {[this] { return machines(); }, write, request_status,
-            setup_.disk_faults ? std::optional{damaged()} : std::nullopt};
+    return {.machines = [this] { return machines(); },
+            .write = write,
+            .request_status = request_status,
+            .unreliable = setup_.disk_faults ? std::optional{damaged()} : std::nullopt,
+            .has_slow_disks = setup_.delays.sync > Duration{0}};
   }
 
   // Checks that a majority elects a leader and applies a write in time. The limit includes one
@@ -376,6 +376,7 @@ class StoreRun {
       }
       world_.run_for(std::chrono::milliseconds{100});
     }
+    setup_.delays.set_slow_disks(world_, true);
     Machine& lost = *leader();
     faults_.take_out(lost, world_.random().below(4));
     environment_.remove(lost);  // the clients use only the majority
@@ -412,36 +413,10 @@ class StoreRun {
       }
       world_.run_for(std::chrono::milliseconds{300});
     };
-    if (!simenv::reach(world_, kConvergence + 10 * setup_.delays.round_trip(),
-                       {attempt, agreed, [this] { return slowest_member(); },
-                        [this] { return applied_indexes(); }})) {
+    if (!simenv::repeat_until(world_, kConvergence + 10 * setup_.delays.round_trip(), attempt,
+                              agreed)) {
       report_.note("the members do not reach the same state");
     }
-  }
-
-  std::map<NodeId, std::uint64_t> applied_indexes() {
-    std::map<NodeId, std::uint64_t> applied;
-    for (const MemberMachine& place : places_) {
-      if (SimulatedServer* member = SimulatedEnvironment::member(machine_of(place))) {
-        applied[place.member] = member->backend().applied_index().value();
-      }
-    }
-    return applied;
-  }
-
-  // Returns the member that has applied the least. Its backlog ends where the fastest member is.
-  std::optional<BasicStatus> slowest_member() {
-    const std::map<NodeId, std::uint64_t> applied = applied_indexes();
-    if (applied.empty()) {
-      return std::nullopt;
-    }
-    const auto [slowest, fastest] =
-        std::ranges::minmax_element(applied, {}, [](const auto& each) { return each.second; });
-    BasicStatus status;
-    status.id = slowest->first;
-    status.applied = Index{slowest->second};
-    status.committed = Index{fastest->second};
-    return status;
   }
 
   void ask_for_hash(std::size_t i,

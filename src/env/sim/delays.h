@@ -1,5 +1,5 @@
 // Delays: the latency of the links and the duration of disk syncs, for simulated clusters in which
-// they are long. They last for the whole run, in contrast to those that faults cause.
+// they are long. They last longer than those that faults cause.
 #pragma once
 
 #include <algorithm>
@@ -30,6 +30,15 @@ struct Delays {
 
   // Returns the time in which a message is sent, written to disk and answered.
   [[nodiscard]] Duration round_trip() const { return 2 * latency + sync; }
+
+  // Makes the disks of all machines as slow as `sync` says, or fast.
+  void set_slow_disks(World& world, bool are_slow) const {
+    for (const auto& machine : world.machines()) {
+      if (sync > Duration{0}) {
+        machine->disk().behavior().sync = are_slow ? Latency{sync / 2, sync} : DiskBehavior{}.sync;
+      }
+    }
+  }
 
   // Slows down the disk of a new machine, and its links to the existing machines. Each pair of
   // machines has its own latency.
