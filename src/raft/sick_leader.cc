@@ -108,15 +108,25 @@ bool can_win(const Core& core, const Leader& leader, const Progress& candidate) 
   return may_succeed(core, candidate) && are_majority(core, leader, /*with_leader=*/false, votes);
 }
 
+// Returns whether this follower has also caused the last handover. It may then be the sick member.
+bool has_reported_before(const Core& core, NodeId follower) {
+  const SickLeaderRecord* last = core.sick_leader.get();
+  return last != nullptr && last->notice.follower == follower &&
+         core.now < last->backoff_until + kBackoffsUntilForgotten * core.options.handover_backoff;
+}
+
 // A follower's report shows that its link to the leader is bad, but not which end is at fault. So a
 // third voter succeeds, if one keeps up. Otherwise, the tester does.
 NodeId choose_successor(const Core& core, const Leader& leader, const ObservedDelays& delays) {
+  const NodeId tried =
+      has_reported_before(core, delays.observer) ? core.sick_leader->leader : kNoNode;
   const Progress* best = nullptr;
   for (const Progress& peer : leader.peers) {
     const bool is_suitable = delays.observer != core.self() && peer.id() != delays.observer &&
-                             may_succeed(core, peer) && peer.pace() == ProgressState::kReplicate &&
+                             peer.id() != tried && may_succeed(core, peer) &&
+                             peer.pace() == ProgressState::kReplicate &&
                              core.now < peer.heard() + core.options.election_timeout;
-    if (is_suitable && (best == nullptr || peer.match() > best->match())) {
+    if (is_suitable && (best == nullptr || peer.applied() > best->applied())) {
       best = &peer;
     }
   }
@@ -224,7 +234,8 @@ void react_to_delay(Core& core, Leader& leader, ObservedDelays& delays, Delay la
     delays.result_expires = Instant::min();
   };
   if (delays.blocked >= durations.patience && are_others_faster(core, delays, blockade)) {
-    hand_over(blockade, 0);
+    hand_over(blockade,
+              has_reported_before(core, delays.observer) ? recent_handovers(core) + 1 : 0);
   } else if (may_leave && are_others_faster(core, delays, delays.typical)) {
     if (has_inherited_delays(core)) {
       back_off(core);
@@ -371,14 +382,15 @@ Duration head_start_of_others(const Core& core, const Leader& leader) {
   return was_delayed ? 3 * core.options.election_timeout + leader.election_took : Duration{0};
 }
 
-// The reports of the last sick leader do not count during the backoff. Otherwise, two members with
-// a bad link between them could hand the leadership back and forth.
+// During the backoff, the reports of the last sick leader and of the follower that has reported it
+// do not count. Otherwise, bad links could move the leadership back and forth.
 void on_forwarding_delay(Core& core, Leader& leader, NodeId follower, Delay delay, Output& output) {
   LeaderHealth& health = leader.health;
   record_progress(core, health);
   const SickLeaderRecord* last = core.sick_leader.get();
-  const bool was_sick =
-      last != nullptr && last->leader == follower && core.now < last->backoff_until;
+  const bool was_sick = last != nullptr &&
+                        (last->leader == follower || last->notice.follower == follower) &&
+                        core.now < last->backoff_until;
   if (!was_sick && find_peer(leader, follower) != nullptr &&
       is_delay(core, health, delay.time, core.log.last().index)) {
     ObservedDelays& delays = add_delay(core, health, follower, delay, /*still_waits=*/true);

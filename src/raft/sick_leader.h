@@ -66,12 +66,10 @@ struct SickHandover {
 // - `sample.first <= sample.last`, and `completed` never decreases.
 // - `delays` has at most one record for each observer, and none whose last delay is older than
 //   Durations::memory at the last check.
-// - In each record, `total` is at most Durations::max_total, and `blocked` is 0 whenever
-// `completed`
-//   has just grown.
+// - In each record, `total` is at most Durations::max_total.
+// - When `completed` grows, `blocked` returns to 0 in each record.
 // - A passed speed test starts at most one handover, and only before `result_expires`.
-// - While `handover` is set, the leader accepts no commands, takes no samples and requests no
-// tests.
+// - While `handover` is set, the leader accepts no commands, and begins no sample or speed test.
 struct LeaderHealth {
   struct Sample {
     Instant began = kNever;

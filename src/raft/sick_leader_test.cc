@@ -450,6 +450,29 @@ TEST(HandoverBackoff, IgnoresTheDelaysThatTheSickMemberReports) {
   EXPECT_TRUE(member.sent<SpeedTest>(2).empty());
 }
 
+TEST(HandoverBackoff, KeepsAFollowerWithSeveralBadLinksFromCausingOneHandoverAfterAnother) {
+  Member member = following(plain(), fresh({1, 2, 3, 4, 5}));
+  member.hear(2, 1, SickLeader{Symptom::kSlowForwarding, 1s, 1ms, 0, NodeId{3}});
+  member.hear(2, 1, TimeoutNow{});
+  member.write();
+  member.grant(3);
+  member.grant(4);
+  member.write();
+  accept_everywhere(member);
+  Instant sent = member.now();
+  const auto report = [&] { member.report_delay(3, member.now() - sent); };
+  keep_leading(member, 70s, report);
+  ASSERT_TRUE(member.sent<SpeedTest>(3).empty());
+
+  keep_leading(member, 10s);
+  sent = member.now();
+  keep_leading(member, kPatience + 20ms, report);
+  member.hear(3, member.term(), kFastResult);
+  keep_leading(member, 100ms, report);
+  EXPECT_EQ(member.sent<TimeoutNow>(4).size(), 1U) << "member 2 has been tried";
+  EXPECT_EQ(member.sent<SickLeader>(4).at(0).handovers, 1U);
+}
+
 TEST(HandoverBackoff, NeverKeepsALeaderThatCommitsNothing) {
   Member member = successor_after(9);
   member.propose();

@@ -53,8 +53,7 @@ class ApplyStallDetector {
   Index awaited_;                // an earlier commit index
   Instant behind_at_ = kNever;   // the deadline for applying `awaited_`
   Instant stalled_at_ = kNever;  // the deadline for applying any entry
-  bool was_late_ =
-      false;  // it has missed the previous deadline, so it is behind until it meets one
+  bool was_late_ = false;        // it has missed the previous deadline for `awaited_`
   Stall stall_ = Stall::kNone;
 };
 

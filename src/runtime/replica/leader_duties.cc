@@ -18,6 +18,9 @@ constexpr Duration kRound = std::chrono::seconds{1};
 constexpr Duration kFirstHandoverPause = std::chrono::seconds{1};
 constexpr Duration kMaxHandoverPause = std::chrono::minutes{5};
 constexpr Duration kHandoverMemory = std::chrono::hours{1};
+// A backlog that arises in a leader's own term may follow the role, for example because of slow
+// callbacks. So each member hands over because of such a backlog at most once in this time.
+constexpr Duration kBetweenBacklogHandovers = std::chrono::minutes{10};
 // The time by which a successor must be ahead of a leader with a backlog. A leader that applies
 // nothing thus hands over just when it reports the stall.
 constexpr Duration kMinLead = ApplyStallDetector::kStalledAfter - ApplyStallDetector::kBehindAfter;
@@ -135,6 +138,12 @@ LeaderDuties::Request LeaderDuties::hand_over_while_behind(const Raft& raft, Sta
     return std::nullopt;
   }
   backlog.next_check = now + kFirstHandoverPause;
+  if (stall == Stall::kBehind && raft.term_at(at.applied) == at.term) {
+    if (now < keeps_own_backlog_until_) {
+      return std::nullopt;
+    }
+    keeps_own_backlog_until_ = now + kBetweenBacklogHandovers;
+  }
   return own_request(TransferLeadership{{}, successor}, kNever);
 }
 
@@ -146,7 +155,7 @@ LeaderDuties::Request LeaderDuties::prefer_better_leader(const Raft& raft, Insta
   if (at.role == Role::kLeader && at.term != handover_->term) {
     const bool has_tried = now < handover_->tried_at + kHandoverMemory;
     const Duration pause = has_tried ? handover_->pause : kFirstHandoverPause;
-    *handover_ = {at.term, now + pause, pause, at.committed, handover_->tried_at};
+    *handover_ = {at.term, now + pause, pause, at.committed, now, handover_->tried_at};
   }
   if (at.role != Role::kLeader || now < handover_->next) {
     return std::nullopt;
@@ -167,13 +176,15 @@ LeaderDuties::Request LeaderDuties::prefer_better_leader(const Raft& raft, Insta
   if (self == nullptr) {
     return std::nullopt;  // the leader is removing itself, and on_configuration() will follow
   }
+  const bool is_recent = now < handover_->checked_at + 2 * kFirstHandoverPause;
   const Location* best = members.find(
       best_successor(raft, {.prefers = raft::SuccessorConditions::Preference::kPriority,
                             .must_be_responsive = true,
                             .min_applied = handover_->committed}));
   handover_->committed = at.committed;
+  handover_->checked_at = now;
   handover_->next = now + kFirstHandoverPause;
-  if (best != nullptr && best->priority > self->priority) {
+  if (is_recent && best != nullptr && best->priority > self->priority) {
     handover_->pause = std::min(2 * handover_->pause, kMaxHandoverPause);
     handover_->next = now + handover_->pause;
     handover_->tried_at = now;

@@ -67,8 +67,10 @@ class LeaderDuties {
     Term term;
     Instant next;
     Duration pause{0};
-    // The commit index at the last check. A voter that has applied it counts as caught up.
+    // The commit index at the last check. A voter that has applied it counts as caught up,
+    // unless a long pause has passed since then.
     Index committed;
+    Instant checked_at;
     Instant tried_at = Instant::min();  // the last attempt, in any term
   };
 
@@ -86,6 +88,7 @@ class LeaderDuties {
   Request expire_command_timer(const Raft& raft, DriverTurn& turn);
 
   bool has_learners_to_promote_ = false;
+  Instant keeps_own_backlog_until_ = Instant::min();  // see hand_over_while_behind()
   Instant next_promotion_ = Instant::min();
   Instant round_began_ = Instant::min();  // when the promotion round began (see promote_learners)
   Index round_target_;                    // the commit index when the round began

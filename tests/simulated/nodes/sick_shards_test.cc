@@ -157,6 +157,40 @@ TEST_F(Backlog, ALeaderStaysUnderOverloadAndWhileAllWorkOffTheirBacklogs) {
   expect_no_alarm();
 }
 
+TEST_F(Backlog, ThatFollowsTheRoleMovesTheLeadershipOncePerMember) {
+  const Term before = term();
+  slow_command_ = 15ms;
+  start_load(1'000);
+  for (int i = 0; i < 900; ++i) {
+    slow_ = {cluster_->last_leader};
+    run_for(100ms);
+  }
+  EXPECT_GT(term(), before);
+  EXPECT_LE(term().value(), before.value() + 3);
+}
+
+TEST_F(SickShards, AfterALongPauseAPriorityStillWaitsUntilItsMemberHasCaughtUp) {
+  begin([](NodeOptions& options) {
+    options.members[2].priority = 1;
+    options.cache_bytes = 16U << 10U;
+  });
+  for (int restarts = 0; restarts < 10; ++restarts) {
+    cluster_->run_until([&] { return cluster_->last_leader == kThird; });
+    stop(kThird);
+    start(kThird);
+    if (cluster_->last_leader != kThird && restarts > 5) {
+      break;
+    }
+  }
+  ASSERT_NE(cluster_->last_leader, kThird);
+  const Term before = term();
+  slow_ = {kThird};
+  slow_command_ = 40ms;
+  start_load(1'000);
+  run_for(90s);
+  EXPECT_EQ(term(), before);
+}
+
 TEST_F(Backlog, ALeaderStaysAfterAFullRestart) {
   propose_without_waiting(300);
   for (const NodeId id : {kFirst, kSecond, kThird}) {
