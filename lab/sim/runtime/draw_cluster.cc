@@ -7,6 +7,8 @@
 namespace quorate::simenv {
 namespace {
 
+constexpr Duration kLongest = std::chrono::seconds{1};  // of the latencies and the syncs
+
 // Makes a member sick either during the other faults, or after them.
 void draw_sickness(ClusterSetup& setup, Random& random) {
   const Sickness sickness = kSicknesses.at(random.below(kSicknesses.size()));
@@ -20,6 +22,13 @@ void draw_sickness(ClusterSetup& setup, Random& random) {
         random.one_in(3) ? SickPhase::Victim::kFollower : SickPhase::Victim::kLeader;
     setup.sick_phase = {sickness, victim, time_to_hand_over(sickness)};
   }
+}
+
+// After the loss of the leader, the group needs the log of the lagging follower and the state
+// machine of another one. So the backlog must not fill the log, and the other must be no witness.
+bool may_have_lagging_follower(const ClusterSetup& setup) {
+  return setup.segment_bytes == ClusterSetup{}.segment_bytes && !setup.side_groups &&
+         !setup.witness;
 }
 
 }  // namespace
@@ -61,7 +70,6 @@ ClusterSetup draw_cluster(std::uint64_t seed, bool needs_disk_faults) {
     setup.padding = 400;
   }
   setup.through_leader = random.one_in(2);
-  constexpr Duration kLongest = std::chrono::seconds{1};
   setup.delays = Delays::draw(random, std::min(kLongest, 4 * setup.core.election_timeout),
                               std::min(kLongest, setup.core.persist_timeout));
   if (setup.delays.round_trip() > Duration{0}) {
@@ -84,7 +92,7 @@ ClusterSetup draw_cluster(std::uint64_t seed, bool needs_disk_faults) {
   setup.group_faults = feature == 3 && trouble > 4;
   setup.long_faults = random.one_in(2);
   // On slow disks and links, side groups would delay the main group beyond its time limits.
-  const bool is_fast = setup.delays.round_trip() == Duration{0} && setup.delays.sync == Duration{0};
+  const bool is_fast = setup.delays.round_trip() == Duration{0};
   setup.side_groups = random.one_in(2) && trouble > 4 && is_fast && !setup.witness;
   setup.apply_threads = random.one_in(2) ? 1 : random.between(2, 3);
   if (setup.side_groups && random.one_in(2)) {
@@ -101,10 +109,7 @@ ClusterSetup draw_cluster(std::uint64_t seed, bool needs_disk_faults) {
   if (is_fast && random.one_in(4)) {
     draw_sickness(setup, random);
   }
-  // A backlog that fills a small log pauses the follower, so the group has one copy less.
-  const bool has_large_log =
-      setup.segment_bytes == ClusterSetup{}.segment_bytes && !setup.side_groups;
-  setup.lagging_follower = is_fast && has_large_log && !setup.witness && !random.one_in(4);
+  setup.lagging_follower = is_fast && may_have_lagging_follower(setup) && !random.one_in(4);
   return setup;
 }
 
