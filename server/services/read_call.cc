@@ -133,10 +133,11 @@ class ReadCall : public std::enable_shared_from_this<ReadCall<WaitingRequest>> {
     if (!reply_.try_reserve(bytes, permit)) {
       reply_.reserve(bytes, repeat);
     } else if (is_long_read) {
-      // The outcome refers to the strings of the message.
-      long_reads_.add({std::move(*outcome), reply_, repeat,
-                       [self = this->shared_from_this(), message] { self->report_duration(); },
-                       std::move(permit)});
+      const auto on_done = [self = this->shared_from_this(), message] {
+        static_cast<void>(message);  // the outcome refers to its strings until now
+        self->report_duration();
+      };
+      long_reads_.add({std::move(*outcome), reply_, repeat, on_done, std::move(permit)});
     } else {
       report_duration();
       send_outcome(context_, reply_, *outcome, std::move(permit));
