@@ -299,7 +299,7 @@ groups:
           runbook: docs/server/monitoring.md#quorateslownetwork
 
       - alert: QuorateConnectionsHigh
-        expr: sum without (state) (quorate_client_connections{job=~"quorate.*"}) / quorate_client_connections_limit > 0.8
+        expr: sum by (job, instance) (quorate_client_connections{job=~"quorate.*"}) / on (job, instance) quorate_client_connections_limit > 0.8
         for: 5m
         labels:
           severity: warning
