@@ -209,7 +209,8 @@ def known_requests():
         yield Request("KV.Put", encoding, [key, Field("value", (b"a", 1_500_000))]), "OK"
         yield Request("Cluster.MemberAdd", encoding, [Field("peerURLs", (b"http://127.0.0.1:#", 1), 50_000)]), "URLs are invalid"
     hidden_lists = b'''"a":',"b":"',compare:''' + b"[" * 20_000 + b"1," * 20_000 + b'"'
-    yield Request("KV.Txn", "json", [], logs_in=False, garbage=(0.5, hidden_lists, 1)), "JSON text is invalid"
+    yield Request("KV.Txn", "json", [], garbage=(0.5, hidden_lists, 1)), "JSON text is invalid"
+    yield Request("KV.Txn", "json", [], logs_in=False, garbage=(0.5, hidden_lists, 1)), "user name is empty"
     yield Request("Auth.Authenticate", "grpc", [Field("name", (b"\xff", 1))], logs_in=False), "not a valid request"
     yield Request("KV.Txn", "grpc", comparisons(128, 3, *SMALL_KEYS) + puts), "too costly"
     yield Request("KV.Txn", "grpc", operations("request_delete_range", 128, *SMALL_KEYS)), "too costly"
