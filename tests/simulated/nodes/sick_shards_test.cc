@@ -220,6 +220,13 @@ TEST_F(Backlog, ALeaderStaysIfItNeedsASecondLongerForOneHugeCommand) {
 
 // ---- Health
 
+TEST_F(SickShards, AGroupThatDoesNotExistHasNoStatus) {
+  begin();
+  for (const GroupId missing : {GroupId{0}, GroupId{9}}) {
+    EXPECT_FALSE(cluster_->await(cluster_->node(kFirst).group(missing).status()));
+  }
+}
+
 TEST_F(SickShards, AReplicaIsStalledUntilItKeepsUpAgain) {
   begin(limit_log);
   lead(kFirst);
