@@ -390,6 +390,13 @@ Member successor_after(std::uint64_t handovers) {
   return member;
 }
 
+bool hands_over_while_blocked(Member& member) {
+  member.propose();
+  accept_everywhere(member);
+  keep_leading(member, kPatience + 20ms);
+  return hands_over(member);
+}
+
 bool hands_over_after_slow_commits(Member& member) {
   commit_slowly(member, kPatience + 200ms);
   return hands_over_while_slow(member);
@@ -425,10 +432,7 @@ TEST(HandoverBackoff, IsReportedOnceByALeaderThatItKeeps) {
 
 TEST(HandoverBackoff, DoesNotCountBlockedLeaders) {
   Member blocked = successor_after(3);
-  blocked.propose();
-  accept_everywhere(blocked);
-  keep_leading(blocked, kPatience + 20ms);
-  ASSERT_TRUE(hands_over(blocked));
+  ASSERT_TRUE(hands_over_while_blocked(blocked));
   EXPECT_EQ(blocked.sent<SickLeader>(2).at(0).handovers, 0U);
 
   Member successor = successor_after(0);
@@ -475,10 +479,7 @@ TEST(HandoverBackoff, KeepsAFollowerWithSeveralBadLinksFromCausingOneHandoverAft
 
 TEST(HandoverBackoff, NeverKeepsALeaderThatCommitsNothing) {
   Member member = successor_after(9);
-  member.propose();
-  accept_everywhere(member);
-  keep_leading(member, kPatience + 20ms);
-  EXPECT_TRUE(hands_over(member));
+  EXPECT_TRUE(hands_over_while_blocked(member));
 }
 
 // ---- The tester. Member 2 leads.
