@@ -209,16 +209,12 @@ void warn_of_weak_protection(Logger& log, const ServeOptions& options, const Ser
   }
 }
 
-// The allocator keeps freed memory for half a minute, which saves CPU time. But a growing index or
-// a compaction frees so much in this time that Linux would kill a member in a small container.
-void release_memory_if_scarce(env::Env& env, std::uint64_t budget) {
+bool is_memory_scarce(std::uint64_t budget) {
   std::uint64_t virtual_pages = 0;
   std::uint64_t resident_pages = 0;
   std::istringstream{read_system_file("/proc/self/statm")} >> virtual_pages >> resident_pages;
   const std::uint64_t margin = std::min(budget / 3, std::uint64_t{1} << 30U);
-  if (resident_pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE)) > budget - margin) {
-    env.release_memory();
-  }
+  return resident_pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE)) > budget - margin;
 }
 
 // Runs a member with RocksDB and an HTTP server, and connects it to signals and to systemd.
@@ -239,7 +235,7 @@ class ServerProcess final : private MemberHost {
         if (signal > 0 && signal != kWakeSignal && (exit_code_ == kRunning || restarts_)) {
           on_signal(signal, member);
         }
-        release_memory_if_scarce(env_, options_.memory_budget);
+        release_memory_if_needed();
         log_.report_drops(env_.now());
         if (folders && (tick % 10 == 0 || signal > 0)) {
           folders = check_pinned_folders(options_.data_dir, options_.wal_dir, env_.files());
@@ -269,6 +265,21 @@ class ServerProcess final : private MemberHost {
 
  private:
   static constexpr int kRunning = -1;
+
+  // The allocator keeps freed memory for half a minute, which saves CPU time. But a growing index
+  // or a compaction frees so much in this time that Linux would kill a member in a small container.
+  // A connection flood does the same, and must stay within its part of the budget.
+  void release_memory_if_needed() {
+    const rpc::Router* const router = router_;
+    const std::uint64_t evictions = router == nullptr
+                                        ? 0
+                                        : router->cut_offs(rpc::CutOff::kUnauthenticatedMemory) +
+                                              router->cut_offs(rpc::CutOff::kConnections);
+    if (std::exchange(evictions_, evictions) != evictions ||
+        is_memory_scarce(options_.memory_budget)) {
+      env_.release_memory();
+    }
+  }
 
   void on_signal(int signal, Member& member) {
     if (signal == SIGUSR1 || signal == SIGUSR2) {
@@ -303,6 +314,7 @@ class ServerProcess final : private MemberHost {
                                                 tls::TlsPort* tls) override {
     // From now on, the directory can contain writes of clients.
     QUORATE_RETURN_IF_ERROR(migrate::block_etcd(env_.files(), {options_.data_dir}));
+    router_ = &router;
     return open_http_port(env_, options_, config, router, tls);
   }
 
@@ -344,6 +356,8 @@ class ServerProcess final : private MemberHost {
   std::atomic<int> exit_code_{kRunning};
   std::atomic<bool> restarts_ = false;
   std::atomic<bool> store_hangs_ = false;
+  std::atomic<const rpc::Router*> router_ = nullptr;  // of the member, once its port is open
+  std::uint64_t evictions_ = 0;  // connections that the port had closed at the last check
   bool has_stop_signal_ = false;
 };
 
