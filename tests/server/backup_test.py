@@ -757,10 +757,10 @@ def in_order_of_creation(state, keys):
 
 
 def test_the_printed_command_brings_back_a_namespace_from_before_its_marking(model, backup):
-    def printed_command():
+    def printed_command(*flags):
         backup.wait_for(model.revision)
         command, = re.findall(r"quorate (backup undo .*)", backup.do("deletions"))
-        return run(backup.program, *shlex.split(command), *backup.connection, "--yes")
+        return run(backup.program, *shlex.split(command), *backup.connection, "--yes", *flags)
 
     backup.begin([model.member])
     create_shop(model)
@@ -768,13 +768,16 @@ def test_the_printed_command_brings_back_a_namespace_from_before_its_marking(mod
     marking = model.put(SHOP[0], object_of("Namespace", is_marked=True))
     for key in *NOT_SHOP, *SHOP[1:]:
         model.delete(key)
-    assert "still deleting the namespace shop" in printed_command().stderr and state_of(model.member) == model.state
+    assert f"waiting for a finalizer:\n  {SHOP[0]}\n" in printed_command().stderr
+    assert "still deleting the namespace shop" in printed_command("--ignore-pending-deletions").stderr
+    assert state_of(model.member) == model.state
     model.delete_key(SHOP[0])
     backup.wait_for(model.revision)
     assert "marked 1 of these" in run(*backup.words("undo", "--namespace=shop", f"--as-of={marking}"), input="").stderr
     assert "no longer exists" in run(*backup.words("undo", "/k8s/pods/", f"--as-of={marking}"), input="").stderr
     assert "did not exist" in backup.error_of("undo", "--namespace=shoq", f"--as-of={marking}")
-    assert re.fullmatch(f"Warning: .* missing too.*\n  {NOT_SHOP[1]}, deleted at .*\n", printed_command().stderr)
+    done = printed_command()
+    assert done.stderr == "" and re.search(f"Other namespaces still lack.*\n  {NOT_SHOP[1]}, deleted at ", done.stdout)
     state = state_of(model.member)
     assert values_of(state) == expected and in_order_of_creation(state, SHOP)
 
@@ -998,10 +1001,88 @@ def test_a_claim_comes_back_although_the_snapshot_has_only_its_marking(model, sa
     model.delete("/k8s/configmaps/")
     saved.save()
     words = *saved.printed_words(), "--yes"
-    early = saved.run("undo", *words)
+    early = saved.run("undo", *words, "--ignore-pending-deletions")
     assert early.returncode == 1 and re.search(f"Kubernetes is deleting them.*\n  {CLAIM}", early.stderr)
     model.member.etcdctl("del", CLAIM)
     assert saved.run("undo", *words).returncode == 0 and "deletionTimestamp" not in state_of(model.member)[CLAIM].value
+
+
+DATABASE = "/k8s/example.com/databases/shop2/orders"
+
+
+@with_both
+@pytest.mark.parametrize("is_in_snapshot", [True, False])
+def test_undo_writes_nothing_while_an_object_of_any_namespace_waits_for_a_finalizer(cluster, model, saved, is_in_snapshot):
+    create_application(model)
+    for batch in range(21):  # the marked object isn't on the first page
+        model.put_all({f"/k8s/a/{batch}-{number}": "v" for number in range(100)})
+    model.put(DATABASE, object_of("Database"))
+    as_of = model.delete("/k8s/configmaps/") - 1
+    saved.save()
+    model.put(DATABASE, object_of("Database", is_marked=True))
+    if is_in_snapshot:
+        saved.save()
+    words = "undo", "--namespace=shop", f"--as-of={as_of}", "--yes"
+    refused = saved.run(*words)
+    assert refused.returncode == 1 and f"finalizer:\n  {DATABASE}\n" in refused.stderr and "Retain" in refused.stderr
+    assert state_of(model.member) == model.state
+    forced = saved.run(*words, "--ignore-pending-deletions")
+    assert forced.returncode == 0 and DATABASE in forced.stderr and MAPS[0] in state_of(model.member)
+    assert state_of(model.member)[DATABASE] == model.state[DATABASE], "the undo never overwrites a key"
+    assert saved.run(*words).returncode == 1, "an empty plan is no success either"
+
+
+def test_undo_notices_a_deletion_that_begins_while_it_waits_for_the_answer(model, saved):
+    create_application(model)
+    model.delete("/k8s/configmaps/")
+    saved.save()
+    with background(saved.quorate, "backup", "undo", saved.file, f"--endpoints={model.member.client_url}", *saved.printed_words(),
+                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as undo:
+        assert any("Keys to bring back" in line for line in undo.stdout)
+        model.put(DATABASE, object_of("Database", is_marked=True))
+        assert DATABASE in undo.communicate("yes\n")[1]
+    assert undo.returncode == 1 and state_of(model.member) == model.state
+
+
+def test_routine_earlier_encrypted_and_foreign_deletions_dont_block_an_undo(model, saved):
+    stuck, encrypted = "/k8s/persistentvolumeclaims/shop2/stuck", "/k8s/secrets/shop2/encrypted"
+    create_application(model)
+    model.put_all({stuck: object_of("Claim", is_marked=True), "/other/namespaces/a": object_of("Namespace"), "/app/key": "v"})
+    as_of = model.delete("/k8s/configmaps/") - 1
+    model.delete("/app/")
+    model.put_all({key: object_of("Other", is_marked=True, uid="changed") for key in (
+        stuck, "/k8s/pods/shop2/a", "/k8s/jobs/shop2/a", "/k8s/volumeattachments/a", "/other/example.com/databases/a/b")}
+        | {encrypted: "k8s:enc:aescbc:v1:key:data", DATABASE: object_of("Database", spec={"deletionTimestamp": "embedded"})})
+    saved.save()
+    done = saved.run("undo", "--namespace=shop", f"--as-of={as_of}", "--yes")
+    assert done.returncode == 0 and re.search(f"can't check whether .* \\(1, such as {encrypted}\\)", done.stderr)
+    model.member.put(DATABASE, object_of("Database", is_marked=True))
+    model.member.etcdctl("del", SECRET)
+    outside = saved.run("undo", "/app/", f"--as-of={as_of}", "--yes")
+    assert outside.returncode == 0 and "/k8s/" not in outside.stdout + outside.stderr
+
+
+def test_attachments_and_addresses_are_no_part_of_a_deletion_and_dont_come_back(model, saved):
+    transient = ["/k8s/volumeattachments/csi-1", "/k8s/ipaddresses/10.0.0.1"]
+    create_application(model)
+    model.put_all({key: object_of("Other") for key in transient})
+    as_of = model.delete("/k8s/configmaps/") - 1
+    for key in transient:
+        model.delete_key(key)
+    saved.save()
+    assert "--cluster-scoped" not in saved.run("deletions").stdout
+    assert list(left_out_by(saved.run("undo", "/k8s/", f"--as-of={as_of}", "--yes"))) == sorted(transient)
+    assert not set(transient) & set(state_of(model.member))
+
+
+def test_undo_fails_if_the_mistake_has_reached_another_namespace_after_the_snapshot(model, saved):
+    create_application(model)
+    model.delete("/k8s/configmaps/")
+    saved.save()
+    model.delete_key(NOT_SHOP[1])
+    done = saved.run("undo", *saved.printed_words(), "--yes")
+    assert done.returncode == 1 and re.search(f"may still be in progress.*\n  {NOT_SHOP[1]}\n", done.stderr)
+    assert MAPS[0] in state_of(model.member)
 
 
 def test_later_deletions_return_except_for_credentials_that_the_mistake_does_not_own(model, saved):

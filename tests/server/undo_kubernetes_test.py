@@ -1,4 +1,4 @@
-"""Makes three mistakes under Kubernetes' controllers, and undoes them with the commands that docs/server/undo.md and
+"""Makes mistakes under Kubernetes' controllers, and undoes them with the commands that docs/server/undo.md and
 `quorate backup deletions` print. Run this file with scripts/with-kubernetes."""
 
 import base64
@@ -8,7 +8,10 @@ import json
 import re
 import shlex
 import subprocess
+import tempfile
+import threading
 import time
+from pathlib import Path
 
 import pytest
 
@@ -250,4 +253,111 @@ def test_the_undone_objects_stay_after_the_controllers_have_acted(quorate, serve
         assert kubernetes.client.call("DELETE", f"{NAMESPACES}/shop")
         kubernetes.wait("only the held object is left", lambda: len(kubernetes.items(held)) == 1)
         refused = operator.run(operator.guide(r"undo last.* --namespace shop"))
-        assert "still deleting" in refused.stderr and ("Type `yes`" in refused.stdout) == is_encrypted
+        assert ("still deleting" if is_encrypted else "waiting for a finalizer") in refused.stderr
+        assert ("Type `yes`" in refused.stdout) == is_encrypted
+
+
+DATABASES, VOLUMES = "/apis/example.com/v1/namespaces/shop/databases", "/api/v1/persistentvolumes"
+
+
+@contextlib.contextmanager
+def database_operator(host):
+    """Runs a stand-in that completes the deletion of databases while its Deployment exists. Yields the list of these deletions."""
+    kubernetes, ended, finalized = Kubernetes(host), threading.Event(), []
+
+    def reconcile():
+        while not ended.wait(0.2):
+            if kubernetes.items(path_of("shop", "deployments")):
+                for database in kubernetes.items(DATABASES):
+                    if "deletionTimestamp" in database["metadata"]:
+                        finalized.append(database)
+                        database["metadata"]["finalizers"] = []
+                        kubernetes.client.call("PUT", f"{DATABASES}/orders", database)
+
+    thread = threading.Thread(target=reconcile)
+    thread.start()
+    try:
+        yield finalized
+    finally:
+        ended.set()
+        thread.join()
+
+
+def create_database(kubernetes, storage):
+    """Creates an operator and a database that owns a Secret and a claim. Kubernetes deletes `storage` with the claim."""
+    kubernetes.create(DEFINITIONS, "databases.example.com", spec={
+        "group": "example.com", "scope": "Namespaced", "names": {"plural": "databases", "kind": "Database"},
+        "versions": [{"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}]})
+    kubernetes.create(NAMESPACES, "shop")
+    kubernetes.wait("databases are served", lambda: kubernetes.client.call("GET", DATABASES))
+    kubernetes.create(path_of("shop", "deployments"), "operator", spec={
+        "replicas": 0, "selector": {"matchLabels": {"app": "operator"}},
+        "template": {"metadata": {"labels": {"app": "operator"}}, "spec": {"containers": [{"name": "a", "image": "none"}]}}})
+    database = kubernetes.client.call("POST", DATABASES, {"apiVersion": "example.com/v1", "kind": "Database",
+                                                          "metadata": {"name": "orders", "finalizers": ["example.com/cleanup"]}})
+    owned = {"name": "orders", "ownerReferences": [
+        {"apiVersion": "example.com/v1", "kind": "Database", "name": "orders", "uid": database["metadata"]["uid"]}]}
+    modes = {"accessModes": ["ReadWriteOnce"]}
+    kubernetes.create(VOLUMES, "orders", spec={**modes, "capacity": {"storage": "1Gi"}, "hostPath": {"path": storage},
+                                               "persistentVolumeReclaimPolicy": "Delete"})
+    assert kubernetes.client.call("POST", path_of("shop", "secrets"), {"metadata": owned})
+    assert kubernetes.client.call("POST", path_of("shop", "persistentvolumeclaims"), {
+        "metadata": owned, "spec": {**modes, "volumeName": "orders", "resources": {"requests": {"storage": "1Gi"}}}})
+
+
+@pytest.mark.night
+def test_the_guide_keeps_the_data_of_objects_that_are_still_terminating(quorate):
+    def kubectl(pattern, **replacements):
+        """Runs the command of the guide that matches the pattern."""
+        command, = re.findall(rf"^\$ (kubectl {pattern})$", "".join(text for _, text in blocks("docs/server/undo.md", "console")), re.M)
+        execute(*shlex.split(command.replace("NAME", "orders").replace("database orders -n shop", replacements.get(
+            "target", "database orders -n shop"))), f"--kubeconfig={host.folder}/super-admin.conf")
+
+    def state():
+        return [(each["metadata"]["uid"], each["metadata"].get("deletionTimestamp"), each.get("status", {}).get("phase"))
+                for path in (VOLUMES, claims, DATABASES, path_of("shop", "secrets"), path_of("shop", "deployments"))
+                for each in kubernetes.items(path)]
+
+    def refused_undo(arguments, marked):
+        operator.save("now.db")
+        refused = operator.run(command := f"backup undo now.db {arguments} --as-of {as_of}", "--yes")
+        assert refused.returncode == 1 and f"waiting for a finalizer:\n  /registry/{marked}\n" in refused.stderr
+        kubectl("patch pv .*Retain.*")
+        return command
+
+    def undo(command):
+        operator.undo(command)
+        kubernetes.let_controllers_act()
+        kubernetes.wait("all objects are back, and the claim is bound", lambda: state() == expected)
+        assert data.exists() and not finalized
+
+    # Kubernetes deletes a hostPath volume only below /tmp.
+    with (control_plane("terminating", quorate, lambda host: None, size=1) as [host], controllers(host),
+          database_operator(host) as finalized, tempfile.TemporaryDirectory(dir="/tmp") as storage):
+        kubernetes, operator, claims = Kubernetes(host), Operator(host, quorate, "/registry/"), path_of("shop", "persistentvolumeclaims")
+        (data := Path(storage, "volume", "table")).parent.mkdir()
+        data.touch()
+        create_database(kubernetes, str(data.parent))
+        kubernetes.wait("the claim is bound", lambda: [each[2] for each in state()[:2]] == ["Bound"] * 2)
+        kubernetes.let_controllers_act()
+        expected, as_of = state(), host.read("get", "any")["header"]["revision"]
+
+        # As with `helm uninstall`, the operator goes first, so its database stays marked.
+        kubernetes.delete(path_of("shop", "deployments") + "/operator")
+        assert kubernetes.client.call("DELETE", f"{DATABASES}/orders")
+        command = refused_undo("--namespace shop", "example.com/databases/shop/orders")
+        assert not kubernetes.items(path_of("shop", "deployments"))
+        kubectl("patch database .*")
+        kubernetes.wait("the claim and the Secret are collected", lambda: len(state()) == 1)
+        undo(command)
+
+        # The volume gets its old policy back, because the undo restores the state from before this deletion.
+        assert kubernetes.client.call("DELETE", f"{VOLUMES}/orders")
+        command = refused_undo("/registry/persistentvolumes/", "persistentvolumes/orders")
+        kubectl("patch database .*", target="pv orders")
+        kubernetes.wait("the claim is lost", lambda: state()[0][2] == "Lost")
+        undo(command)
+
+        # Without the procedure, the same controllers do destroy the data.
+        assert kubernetes.client.call("DELETE", f"{DATABASES}/orders")
+        kubernetes.wait("the data is destroyed", lambda: not data.exists())

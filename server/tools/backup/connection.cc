@@ -6,6 +6,8 @@
 
 #include "server/proto/maintenance.pb.h"
 
+#include "server/tools/backup/backup_commands.h"
+
 namespace quorate::backup {
 
 Result<Connection> Connection::open(ctl::Context& context,
@@ -90,6 +92,28 @@ Error Connection::error_of(const rpc::Status& status) const {
   const bool explains = !trouble.empty() && trouble != status.message;
   return {ErrorCode::kIo,
           explains ? fmt::format("{} ({})", status.message, trouble) : status.message};
+}
+
+void visit_keys(Connection& connection, const std::vector<std::string>& keys, const OnKey& visit) {
+  constexpr std::size_t kKeysPerRead = 100;
+  for (std::size_t first = 0; first < keys.size(); first += kKeysPerRead) {
+    std::vector<etcdserverpb::RangeRequest> requests(std::min(kKeysPerRead, keys.size() - first));
+    for (std::size_t i = 0; i < requests.size(); ++i) {
+      requests[i].set_key(keys[first + i]);
+    }
+    const auto responses =
+        value_or_fail(connection.call_all<etcdserverpb::RangeResponse>(kRangePath, requests));
+    for (std::size_t i = 0; i < requests.size(); ++i) {
+      const auto& pairs = responses[i].kvs();
+      visit(keys[first + i], pairs.empty() ? std::nullopt : std::optional{pairs[0]});
+    }
+  }
+}
+
+std::optional<mvccpb::KeyValue> read_key(Connection& connection, const std::string& key) {
+  std::optional<mvccpb::KeyValue> pair;
+  visit_keys(connection, {key}, [&pair](const std::string&, const auto& live) { pair = live; });
+  return pair;
 }
 
 Time now_rounded_down(env::Env& env) {

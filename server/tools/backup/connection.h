@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -72,6 +73,12 @@ class Connection {
   std::unique_ptr<client::ClusterClient> client_;
   std::optional<bool> is_etcd_;
 };
+
+// Calls `visit` with each key and its pair in the cluster, or nullopt if the key doesn't exist.
+// Ends the command after an error.
+using OnKey = std::function<void(const std::string& key, const std::optional<mvccpb::KeyValue>&)>;
+void visit_keys(Connection& connection, const std::vector<std::string>& keys, const OnKey& visit);
+std::optional<mvccpb::KeyValue> read_key(Connection& connection, const std::string& key);
 
 // Each returns the time of the wall clock. Recorded times are rounded so that they stay true.
 Time now_rounded_down(env::Env& env);

@@ -66,7 +66,7 @@ bool BurstFinder::add(const kv::KeyChange& change, Time time) {
   }
   const bool is_deletion = begins_deletion(change);
   if (kubernetes::resource_of(kubernetes::root_of(roots_, change.key), change.key) ==
-      kubernetes::Resource::kEvent) {
+      kubernetes::Resource::kTransient) {
     return is_deletion;
   }
   follow_parents(change, is_deletion, time);

@@ -7,7 +7,7 @@
 // belong to it, and lasts from its marking to the deletion of its own key.
 //
 // Kubernetes marks some objects long before it deletes their keys, so the marking counts as their
-// deletion. Its Events do not count at all.
+// deletion. Its Events, VolumeAttachments and IPAddresses don't count at all.
 #pragma once
 
 #include <cstdint>

@@ -167,7 +167,7 @@ std::string namespace_of(std::string_view root, std::string_view key) {
 }
 
 Resource resource_of(std::string_view root, std::string_view key) {
-  static constexpr std::array<std::pair<std::string_view, Resource>, 12> kFolders{{
+  static constexpr std::array<std::pair<std::string_view, Resource>, 14> kFolders{{
       {"persistentvolumeclaims/", Resource::kClaim},
       {"secrets/", Resource::kSecret},
       {"serviceaccounts/", Resource::kServiceAccount},
@@ -179,7 +179,9 @@ Resource resource_of(std::string_view root, std::string_view key) {
       {"cronjobs/", Resource::kJob},
       {"pods/", Resource::kPod},
       {"persistentvolumes/", Resource::kVolume},
-      {"events/", Resource::kEvent},
+      {"events/", Resource::kTransient},
+      {"volumeattachments/", Resource::kTransient},
+      {"ipaddresses/", Resource::kTransient},
   }};
   for (const auto& [folder, resource] : kFolders) {
     if (!root.empty() && key.starts_with(root) && key.substr(root.size()).starts_with(folder)) {
@@ -187,6 +189,12 @@ Resource resource_of(std::string_view root, std::string_view key) {
     }
   }
   return Resource::kOther;
+}
+
+bool ends_routinely(std::string_view root, std::string_view key) {
+  const Resource resource = resource_of(root, key);
+  return resource == Resource::kPod || resource == Resource::kTransient ||
+         key.starts_with(fmt::format("{}jobs/", root));
 }
 
 bool comes_with_namespace(std::string_view root, std::string_view key) {
@@ -289,11 +297,14 @@ bool may_be_parent(std::string_view value) {
 }
 
 bool is_marked_for_deletion(std::string_view value) {
-  if (!value.starts_with(kProtobufPrefix)) {
-    return value.starts_with('{') && contains(value, R"("deletionTimestamp":")");
+  if (value.starts_with(kProtobufPrefix)) {
+    constexpr int kDeletionTimestamp = 9;
+    return !fields_of(metadata_of(value), kDeletionTimestamp).empty();
   }
-  constexpr int kDeletionTimestamp = 9;
-  return !fields_of(metadata_of(value), kDeletionTimestamp).empty();
+  // The search avoids most of the parsing. A match may be in an embedded object.
+  return value.starts_with('{') && contains(value, R"("deletionTimestamp":")") &&
+         nlohmann::json::parse(value, nullptr, /*allow_exceptions=*/false)
+             .contains(nlohmann::json::json_pointer{"/metadata/deletionTimestamp"});
 }
 
 // An encrypted value begins with k8s:enc:PROVIDER:VERSION:KEY:

@@ -52,7 +52,7 @@ enum class Resource : std::uint8_t {
   kJob,         // also a CronJob
   kPod,
   kVolume,
-  kEvent,
+  kTransient,  // an Event, VolumeAttachment or IPAddress, which only reports a current state
 };
 // `key` may also be a prefix that contains the folder of the resource.
 [[nodiscard]] Resource resource_of(std::string_view root, std::string_view key);
@@ -65,6 +65,8 @@ enum class Resource : std::uint8_t {
   return resource == Resource::kSecret || resource == Resource::kServiceAccount ||
          resource == Resource::kPermission;
 }
+// Returns whether objects of this kind are being deleted all the time in a healthy cluster.
+[[nodiscard]] bool ends_routinely(std::string_view root, std::string_view key);
 // Returns whether a controller creates the object as soon as its namespace exists.
 [[nodiscard]] bool comes_with_namespace(std::string_view root, std::string_view key);
 

@@ -1,12 +1,15 @@
 #include "server/tools/backup/lost_state.h"
 
 #include <algorithm>
+#include <functional>
+#include <ranges>
 #include <vector>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "server/tools/backup/backup_commands.h"
+#include "server/tools/backup/pending_deletions.h"
 
 namespace quorate::backup {
 namespace {
@@ -24,21 +27,27 @@ class Comparison {
 
   void add(const std::string& key, const std::optional<mvccpb::KeyValue>& live) {
     const UndoPlan::Watched& watched = plan_.watched().at(key);
-    Losses& losses = watched.is_expected ? expected_ : others_;
     if (!live || kubernetes::is_marked_for_deletion(live->value())) {
-      losses.missing += "\n  " + printable(key);
-      if (!watched.is_expected && watched.deleted_at != 0) {
-        losses.missing += fmt::format(", deleted at revision {}", watched.deleted_at);
+      // Otherwise, the deletion began before the moment, or was reported as pending.
+      if (!live || watched.is_expected || watched.deleted_at != 0) {
+        add_missing(key, watched);
       }
     } else if (is_replaced(key, *live)) {
       replaced_.push_back(key);
     } else if (const auto volume = plan_.volume_of(key, live->value());
                volume && is_gone(*volume)) {
-      losses.without_volume += fmt::format("\n  {} ({})", printable(key), printable(*volume));
+      (watched.is_expected ? expected_ : others_).without_volume +=
+          fmt::format("\n  {} ({})", printable(key), printable(*volume));
     }
   }
 
-  void report() const {
+  void report(ctl::Context& context) const {
+    if (!elsewhere_.empty()) {
+      context.output().write(
+          "Other namespaces still lack these claims and Secrets. Unless they were deleted on "
+          "purpose, run the undo for those namespaces, too:" +
+          elsewhere_ + "\n");
+    }
     if (!others_.missing.empty()) {
       warn(
           "these claims and Secrets are missing too, and were not in the plan; "
@@ -57,10 +66,16 @@ class Comparison {
     }
     if (!expected_.missing.empty()) {
       errors.push_back(
-          "these objects are not back, because Kubernetes is deleting them, or has deleted them "
-          "again; wait until they are gone, and repeat the command with their owners, and with a "
-          "state from before they were marked for deletion:" +
-          expected_.missing);
+          "these objects aren't restored, because Kubernetes is deleting them or has deleted them "
+          "again; the undo must include their owners, with an --as-of before their deletion:" +
+          fmt::format("{}\n{}", expected_.missing, kPendingDeletionAdvice));
+    }
+    if (!unrecorded_.empty()) {
+      errors.push_back(
+          "these claims and Secrets were deleted after the end of the snapshot or backup, so the "
+          "mistake may still be in progress; unless they were deleted on purpose, stop it, save "
+          "a second snapshot under a new name and run `quorate backup deletions` on it:" +
+          unrecorded_);
     }
     if (!expected_.without_volume.empty()) {
       errors.push_back(
@@ -74,6 +89,18 @@ class Comparison {
   }
 
  private:
+  void add_missing(const std::string& key, const UndoPlan::Watched& watched) {
+    const std::string line = "\n  " + printable(key);
+    if (watched.is_expected) {
+      expected_.missing += line;
+    } else if (watched.deleted_at == 0) {
+      (plan_.has_recent_history() ? unrecorded_ : others_.missing) += line;
+    } else {
+      (plan_.is_nearby(key) ? others_.missing : elsewhere_) +=
+          fmt::format("{}, deleted at revision {}", line, watched.deleted_at);
+    }
+  }
+
   [[nodiscard]] bool is_replaced(const std::string& key, const mvccpb::KeyValue& live) const {
     const auto planned = plan_.keys().find(key);
     const bool may_be_modified = live.version() > 1 && !overtaken_.contains(key);
@@ -83,7 +110,7 @@ class Comparison {
   }
 
   [[nodiscard]] bool is_gone(const std::string& volume) const {
-    const auto live = read_keys(connection_, {volume}).front();
+    const auto live = read_key(connection_, volume);
     return !live || kubernetes::is_marked_for_deletion(live->value());
   }
 
@@ -93,25 +120,19 @@ class Comparison {
   std::vector<std::string> replaced_;
   Losses expected_;
   Losses others_;
+  std::string elsewhere_;   // in namespaces for which `deletions` prints their own command
+  std::string unrecorded_;  // missing, although the history doesn't show a deletion
 };
 
 }  // namespace
 
-void report_lost_state(Connection& connection, const UndoPlan& plan,
+void report_lost_state(ctl::Context& context, Connection& connection, const UndoPlan& plan,
                        const std::set<std::string>& overtaken) {
-  constexpr std::size_t kKeysPerRead = 100;
   Comparison comparison{connection, plan, overtaken};
-  for (auto next = plan.watched().begin(); next != plan.watched().end();) {
-    std::vector<std::string> keys;
-    for (; next != plan.watched().end() && keys.size() < kKeysPerRead; ++next) {
-      keys.push_back(next->first);
-    }
-    const auto pairs = read_keys(connection, keys);
-    for (std::size_t i = 0; i < keys.size(); ++i) {
-      comparison.add(keys[i], pairs[i]);
-    }
-  }
-  comparison.report();
+  const auto keys = std::views::keys(plan.watched());
+  visit_keys(connection, {keys.begin(), keys.end()},
+             std::bind_front(&Comparison::add, &comparison));
+  comparison.report(context);
 }
 
 }  // namespace quorate::backup

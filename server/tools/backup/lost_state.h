@@ -9,9 +9,10 @@
 
 namespace quorate::backup {
 
-// Warns of each loss. Ends the command with an error if something is lost that the plan should have
-// restored. `overtaken` are the keys that someone else has created after the plan was made.
-void report_lost_state(Connection& connection, const UndoPlan& plan,
+// Reports each loss. Ends the command with an error if the plan should have restored the object, or
+// if the history doesn't show its deletion. `overtaken` are the keys that someone else created
+// after the plan was made.
+void report_lost_state(ctl::Context& context, Connection& connection, const UndoPlan& plan,
                        const std::set<std::string>& overtaken);
 
 }  // namespace quorate::backup

@@ -7,6 +7,7 @@
 #include "server/proto/lease.pb.h"
 #include "server/tools/backup/backup_commands.h"
 #include "server/tools/backup/lost_state.h"
+#include "server/tools/backup/pending_deletions.h"
 #include "server/tools/backup/plain_snapshot.h"
 #include "server/tools/backup/sample.h"
 #include "server/tools/backup/undo_plan.h"
@@ -140,9 +141,6 @@ void let_controllers_act(ctl::Context& context, const UndoPlan& plan) {
 }
 
 void require_confirmation(ctl::Context& context) {
-  if (context.arguments().on("yes")) {
-    return;
-  }
   context.output().write("Type `yes` to write these keys: ");
   std::string answer;
   std::getline(std::cin, answer);
@@ -150,6 +148,32 @@ void require_confirmation(ctl::Context& context) {
     context.output().write(std::cin ? "" : "\n");
     throw ctl::CommandError{ctl::kExitError, "nothing was written; answer `yes`, or give --yes"};
   }
+}
+
+// Ends the command if Kubernetes is still deleting objects, unless the operator accepts this.
+// Returns the warnings.
+std::vector<std::string> check_pending(ctl::Context& context, const PendingDeletions& pending) {
+  std::vector<std::string> warnings;
+  if (!pending.marked.empty()) {
+    warnings.push_back(fmt::format(
+        "these objects were marked for deletion after --as-of and are waiting for a finalizer:{}\n"
+        "The undo can't cancel their deletion. Restoring or restarting their controller will "
+        "complete it. {}",
+        lines_of({pending.marked.begin(), pending.marked.end()}), kPendingDeletionAdvice));
+    if (!context.arguments().on("ignore-pending-deletions")) {
+      throw ctl::CommandError{ctl::kExitError,
+                              warnings[0] +
+                                  "\nNothing was written. If all of these deletions are intended, "
+                                  "add --ignore-pending-deletions."};
+    }
+  }
+  if (!pending.encrypted.empty()) {
+    warnings.push_back(fmt::format(
+        "can't check whether Kubernetes is still deleting the encrypted objects that changed after "
+        "--as-of ({}, such as {}); look for a deletionTimestamp with kubectl before continuing",
+        pending.encrypted.size(), printable(pending.encrypted.front())));
+  }
+  return warnings;
 }
 
 UndoPlan select_keys(ctl::Context& context, const Replay& state) {
@@ -165,15 +189,24 @@ void carry_out(ctl::Context& context, Connection& connection, const Replay& stat
   if (context.arguments().given("to")) {
     plan.keep_only_deleted();
   }
+  const auto check_cluster = [&] {
+    return check_pending(
+        context, find_pending_deletions(connection, plan.selected_roots(), state, interval));
+  };
+  const std::vector<std::string> pending_warnings = check_cluster();
   plan.complete(context.env().files(), interval, connection, context.arguments().on("with-leases"));
   context.output().write(plan.describe());
   std::ranges::for_each(warnings, warn);
   std::ranges::for_each(plan.warnings(), warn);
+  std::ranges::for_each(pending_warnings, warn);
   if (plan.keys().empty()) {
-    report_lost_state(connection, plan, {});
+    report_lost_state(context, connection, plan, {});
     return;
   }
-  require_confirmation(context);
+  if (!context.arguments().on("yes")) {
+    require_confirmation(context);
+    check_cluster();  // the mistake may have continued while the operator read the plan
+  }
   KeyWriter writer{connection, state};
   if (const auto written = write_keys(plan, writer); !written) {
     throw ctl::CommandError{
@@ -189,7 +222,7 @@ void carry_out(ctl::Context& context, Connection& connection, const Replay& stat
   }
   context.output().write(fmt::format("Keys brought back: {}\n", writer.written()));
   let_controllers_act(context, plan);
-  report_lost_state(connection, plan, writer.overtaken());
+  report_lost_state(context, connection, plan, writer.overtaken());
 }
 
 void undo_from_folder(ctl::Context& context) {
@@ -218,7 +251,7 @@ void undo_from_folder(ctl::Context& context) {
   }
   UndoPlan plan = select_keys(context, state);
   Reached reached = state.reached();
-  const Moment shortly_before{.time = reached.complete_until - kTimeAroundMistake};
+  const Moment shortly_before{.time = reached.complete_until - kTimeBeforeMistake};
   const auto visit = [&](const kv::KeyChange& change, Time time) {
     if (!shortly_before.is_after(change.revision.main, time) ||
         change.revision.main > state.reached().revision) {
@@ -257,14 +290,11 @@ bool may_be_of_another_cluster(Connection& connection, const Probe& cluster, con
   }
   int equal = 0;
   int different = 0;
-  for (const auto& pair : read_keys(connection, keys)) {
+  visit_keys(connection, keys, [&](const std::string& key, const auto& pair) {
     if (pair) {
-      const auto found = state.keys().find(pair->key());
-      const bool is_equal =
-          found != state.keys().end() && found->second.digest == digest_of(change_of(*pair));
-      ++(is_equal ? equal : different);
+      ++(state.keys().at(key).digest == digest_of(change_of(*pair)) ? equal : different);
     }
-  }
+  });
   return cluster.revision < state.reached().revision || equal <= different;
 }
 
@@ -331,7 +361,7 @@ ctl::CtlCommand undo_command() {
   using ctl::FlagKind;
   return {"undo",
           "<folder or snapshot> [prefix...]",
-          "Bring deleted keys back into a running cluster",
+          "Restore deleted keys in a running cluster (experimental for Kubernetes)",
           {{"namespace", 'n', FlagKind::kText, "",
             "Only this namespace of Kubernetes, with its objects"},
            {"cluster-scoped", 0, FlagKind::kBool, "false",
@@ -341,6 +371,8 @@ ctl::CtlCommand undo_command() {
            kHistoryFlag,
            {"with-leases", 0, FlagKind::kBool, "false",
             "Include keys that had a lease, and grant it again"},
+           {"ignore-pending-deletions", 0, FlagKind::kBool, "false",
+            "Continue even if Kubernetes objects are still waiting for a finalizer"},
            {"yes", 0, FlagKind::kBool, "false", "Do not ask for a confirmation"}},
           run_undo,
           kMomentHelp};

@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "server/tools/backup/backup_commands.h"
+#include "server/tools/backup/pending_deletions.h"
 #include "server/tools/backup/write_order.h"
 #include "server/tools/ctl/text_helpers.h"
 
@@ -51,11 +52,15 @@ UndoPlan::UndoPlan(const Replay& state, Selection selection)
   for (const auto& [key, put] : state.keys()) {
     if (is_selected(key)) {
       keys_.emplace(key, Key{put});
-      namespaces_.insert(std::string{kubernetes::root_of(roots_, key)} + namespace_of(key));
+      const std::string root{kubernetes::root_of(roots_, key)};
+      selected_roots_.insert(root);
+      namespaces_.insert(root + namespace_of(key));
     }
   }
+  selected_roots_.erase("");
   for (const auto& [key, put] : state.keys()) {
-    if (is_watched(key)) {
+    if (is_claim_or_secret(key) &&
+        selected_roots_.contains(std::string{kubernetes::root_of(roots_, key)})) {
       watched_[key] = {};
     }
   }
@@ -116,7 +121,7 @@ bool UndoPlan::is_claim_or_secret(std::string_view key) const {
   return resource == Resource::kClaim || resource == Resource::kSecret;
 }
 
-bool UndoPlan::is_watched(std::string_view key) const {
+bool UndoPlan::is_nearby(std::string_view key) const {
   return is_claim_or_secret(key) &&
          namespaces_.contains(std::string{kubernetes::root_of(roots_, key)} + namespace_of(key));
 }
@@ -125,13 +130,7 @@ bool UndoPlan::is_watched(std::string_view key) const {
 
 void UndoPlan::add_change(const kv::KeyChange& change, Time time) {
   const std::int64_t revision = change.revision.main;
-  // The mistake may also have hit other namespaces, for which `deletions` has printed no command.
-  const bool may_be_hit =
-      revision > state_.reached().revision && is_claim_or_secret(change.key) &&
-      state_.keys().contains(std::string{change.key}) &&
-      (time == kUnknownTime || state_.reached().complete_until == kUnknownTime ||
-       time < state_.reached().complete_until + kTimeAroundMistake);
-  if (may_be_hit || is_watched(change.key)) {
+  if (is_nearby(change.key) || watched_.contains(std::string{change.key})) {
     const bool is_ending = change.tombstone || kubernetes::is_marked_for_deletion(change.value);
     std::int64_t& deleted_at = watched_[std::string{change.key}].deleted_at;
     deleted_at = !is_ending ? 0 : (deleted_at == 0 ? revision : deleted_at);
@@ -157,6 +156,7 @@ void UndoPlan::add_change(const kv::KeyChange& change, Time time) {
 }
 
 void UndoPlan::keep_only_deleted() {
+  is_history_cut_ = true;
   std::erase_if(keys_, [](const auto& each) { return !each.second.deletion; });
 }
 
@@ -235,7 +235,7 @@ void UndoPlan::complete(env::Files& files, const Interval& interval, Connection&
   if (!with_leases) {
     std::erase_if(keys_, [this](const auto& each) {
       const bool has_lease = each.second.put.lease != 0;
-      leased_ += has_lease && resource_of(each.first) != Resource::kEvent ? 1U : 0U;
+      leased_ += has_lease && resource_of(each.first) != Resource::kTransient ? 1U : 0U;
       return has_lease;
     });
   }
@@ -244,7 +244,7 @@ void UndoPlan::complete(env::Files& files, const Interval& interval, Connection&
   find_later_keys();
   find_replaced(connection, created_again);
   leave_out_unknown_versions(connection);
-  leave_out_controlled_pods();
+  leave_out_recreated_objects();
   leave_out_unless_named();
   for (const auto& [key, planned] : keys_) {
     if (holds_state(resource_of(key))) {
@@ -294,14 +294,14 @@ UndoPlan::Keys UndoPlan::take_existing(Connection& connection) {
     Key& planned = existing.mapped();
     planned.is_later =
         mistake_ && planned.deletion && planned.deletion->first > mistake_->last_revision;
-    if (is_watched(existing.key()) && !planned.is_later && (!is_same || planned.deletion)) {
+    if (is_nearby(existing.key()) && !planned.is_later && (!is_same || planned.deletion)) {
       watched_[existing.key()].is_expected = true;
     }
     if (is_same) {
       continue;
     }
     left_out_[existing.key()] = "it exists again";
-    if (is_watched(existing.key())) {
+    if (is_nearby(existing.key())) {
       created_again.insert(std::move(existing));
     }
   }
@@ -323,28 +323,23 @@ void UndoPlan::check_parents(Connection& connection) {
   std::erase_if(all, [&](const std::string& key) {
     return !kubernetes::parent_with_key(key) || !state_.keys().contains(key);
   });
-  const std::vector<std::string> keys{all.begin(), all.end()};
-  const auto pairs = read_keys(connection, keys);
-  for (std::size_t i = 0; i < keys.size(); ++i) {
-    const std::string parent = kubernetes::parent_with_key(keys[i])->describe();
-    const std::optional<mvccpb::KeyValue>& pair = pairs[i];
+  for (const std::string& key : all) {
+    const std::string parent = kubernetes::parent_with_key(key)->describe();
+    const auto pair = read_key(connection, key);
     if (pair && kubernetes::is_marked_for_deletion(pair->value())) {
       throw ctl::CommandError{
           ctl::kExitError,
-          fmt::format("Kubernetes is still deleting the {}, and would delete its objects again; "
-                      "wait until it is gone, and repeat the command. If it stays, `kubectl "
-                      "describe` names the finalizers that hold it",
-                      parent)};
+          fmt::format("Kubernetes is still deleting the {} and would delete its objects again. {}",
+                      parent, kPendingDeletionAdvice)};
     }
-    const KeyState& put = state_.keys().at(keys[i]);
     if (pair && kubernetes::encryption_key_of(pair->value()) && pair->version() > 1 &&
-        pair->mod_revision() != put.revision.main) {
-      warnings_.push_back(fmt::format(
-          "the {} has changed, and is encrypted; if `kubectl get` shows that Kubernetes "
-          "is still deleting it, wait until it is gone",
-          parent));
+        pair->mod_revision() != state_.keys().at(key).revision.main) {
+      warnings_.push_back(
+          fmt::format("the {} has changed and is encrypted; check with `kubectl get` that "
+                      "Kubernetes isn't still deleting it",
+                      parent));
     }
-    if (!pair && of_keys.contains(keys[i]) && !keys_.contains(keys[i])) {
+    if (!pair && of_keys.contains(key) && !keys_.contains(key)) {
       warnings_.push_back(fmt::format(
           "the plan has objects of the {}, which no longer exists; bring it back first", parent));
     }
@@ -374,7 +369,7 @@ void UndoPlan::load_values(env::Files& files, const Interval& interval, Keys& cr
 // An earlier undo also creates a key again, but with the old object.
 void UndoPlan::find_replaced(Connection& connection, const Keys& created_again) {
   for (const auto& [key, planned] : created_again) {
-    const auto live = read_keys(connection, {key}).front();
+    const auto live = read_key(connection, key);
     if (!live || !planned.is_object()) {
       continue;
     }
@@ -436,7 +431,7 @@ void UndoPlan::leave_out_unknown_versions(Connection& connection) {
   const auto versions_of = [&](const std::string& definition) -> const auto& {
     const auto [found, is_new] = versions.try_emplace(definition);
     if (is_new) {
-      const auto live = read_keys(connection, {definition}).front();
+      const auto live = read_key(connection, definition);
       const auto planned = keys_.find(definition);
       found->second = kubernetes::versions_in(live                     ? live->value()
                                               : planned != keys_.end() ? value_of(planned->second)
@@ -469,9 +464,13 @@ void UndoPlan::leave_out_unknown_versions(Connection& connection) {
   }
 }
 
-// A controller would start a second pod before it sees the old one.
-void UndoPlan::leave_out_controlled_pods() {
+// A controller would start a second pod before it sees the old one, and an old VolumeAttachment
+// would claim that a detached disk is attached.
+void UndoPlan::leave_out_recreated_objects() {
   leave_out([this](const std::string& key, const Key& planned) {
+    if (planned.is_object() && resource_of(key) == Resource::kTransient) {
+      return "Kubernetes creates a new one when needed";
+    }
     const bool is_controlled = planned.ownership && planned.ownership->has_controller;
     return is_controlled && resource_of(key) == Resource::kPod ? "its controller creates a new pod"
                                                                : "";
@@ -677,20 +676,6 @@ std::string lines_of(const std::vector<std::string>& keys) {
     lines += "\n  " + printable(key);
   }
   return lines;
-}
-
-std::vector<std::optional<mvccpb::KeyValue>> read_keys(Connection& connection,
-                                                       const std::vector<std::string>& keys) {
-  std::vector<etcdserverpb::RangeRequest> requests;
-  for (const std::string& key : keys) {
-    requests.emplace_back().set_key(key);
-  }
-  std::vector<std::optional<mvccpb::KeyValue>> pairs;
-  for (const auto& response :
-       value_or_fail(connection.call_all<etcdserverpb::RangeResponse>(kRangePath, requests))) {
-    pairs.push_back(response.kvs().empty() ? std::nullopt : std::optional{response.kvs(0)});
-  }
-  return pairs;
 }
 
 }  // namespace quorate::backup

@@ -27,9 +27,9 @@
 
 namespace quorate::backup {
 
-// An undo looks for claims and Secrets that were lost within this time of its moment. A snapshot of
-// Kubernetes has about as much history.
-inline constexpr auto kTimeAroundMistake = std::chrono::minutes{10};
+// An undo also reports the claims and Secrets that its namespaces lost within this time before its
+// moment. A snapshot of Kubernetes has about as much history.
+inline constexpr auto kTimeBeforeMistake = std::chrono::minutes{10};
 
 class UndoPlan {
  public:
@@ -50,7 +50,7 @@ class UndoPlan {
   };
   using Keys = std::map<std::string, Key, std::less<>>;
 
-  // A claim or Secret that may have been lost, or a ServiceAccount of the plan.
+  // A claim or Secret of a selected Kubernetes cluster, or a ServiceAccount of the plan.
   struct Watched {
     bool is_expected = false;     // it must exist after the undo
     std::int64_t deleted_at = 0;  // 0 if the history does not show it
@@ -84,6 +84,12 @@ class UndoPlan {
   // Returns the claims and Secrets in whose place someone has created other ones.
   [[nodiscard]] const std::vector<std::string>& replaced() const { return replaced_; }
   [[nodiscard]] const std::map<std::string, Watched>& watched() const { return watched_; }
+  // Returns the roots of the selected keys.
+  [[nodiscard]] const std::set<std::string>& selected_roots() const { return selected_roots_; }
+  // Returns whether the key is a claim or Secret in a namespace with selected keys.
+  [[nodiscard]] bool is_nearby(std::string_view key) const;
+  // Returns whether the history was read to its end, and includes the mistake.
+  [[nodiscard]] bool has_recent_history() const { return mistake_ && !is_history_cut_; }
   // Returns the key of the volume, if the object is a claim whose volume existed at the moment.
   [[nodiscard]] std::optional<std::string> volume_of(std::string_view key,
                                                      std::string_view value) const;
@@ -98,7 +104,6 @@ class UndoPlan {
   [[nodiscard]] bool is_selected(std::string_view key) const;
   [[nodiscard]] std::string namespace_of(std::string_view key) const;
   [[nodiscard]] bool is_claim_or_secret(std::string_view key) const;
-  [[nodiscard]] bool is_watched(std::string_view key) const;
   void find_namespace(const std::string& name);
 
   Keys take_existing(Connection& connection);
@@ -113,7 +118,7 @@ class UndoPlan {
   // Leaves out each key for which `reason_for` returns a text, and the objects that only it owns.
   void leave_out(absl::FunctionRef<std::string(const std::string&, const Key&)> reason_for);
   void leave_out_unknown_versions(Connection& connection);
-  void leave_out_controlled_pods();
+  void leave_out_recreated_objects();
   void leave_out_unless_named();
   void warn_of_access(bool may_be_repeated);
   void warn_of_deletions(std::int64_t oldest);
@@ -126,11 +131,13 @@ class UndoPlan {
   const bool is_cluster_scoped_;
   const std::set<std::string> roots_;  // of Kubernetes' keys
   std::optional<kubernetes::Parent> namespace_;
+  std::set<std::string> selected_roots_;
   std::set<std::string> namespaces_;  // of the selected keys, each after its root
   Keys keys_;
   std::unique_ptr<TemporaryFile> values_;
   BurstFinder later_bursts_{1, "", roots_};
   std::optional<Burst> mistake_;
+  bool is_history_cut_ = false;
   std::map<std::string, Watched> watched_;
   std::set<std::string> created_later_;
   std::map<std::string, std::string> left_out_;  // with the reasons
@@ -142,8 +149,5 @@ class UndoPlan {
 
 // Returns each key on a new line.
 std::string lines_of(const std::vector<std::string>& keys);
-// Returns the pair of each key in the cluster, or nullopt if it does not exist.
-std::vector<std::optional<mvccpb::KeyValue>> read_keys(Connection& connection,
-                                                       const std::vector<std::string>& keys);
 
 }  // namespace quorate::backup
