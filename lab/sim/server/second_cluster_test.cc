@@ -591,6 +591,17 @@ TEST(MovedMember, ItsOldHostStaysOutIfItOrAPeerHasMissedTheUpdate) {
   }
 }
 
+TEST(MovedMember, EachMemberNamesTheFlagIfAllAddressesHaveChanged) {
+  Hosts hosts{1};
+  hosts.found({1, 2});
+  hosts.move(1, 4);
+  hosts.move(2, 5);
+  hosts.restart(4);  // it may have reached member 2 at its old address
+  EXPECT_FALSE(hosts.ever_has_leader(4));
+  EXPECT_THAT(hosts.refused_by(4).at(0).advice(), HasSubstr("--accept-peer-url=1=http"));
+  EXPECT_THAT(hosts.refused_by(5).at(0).advice(), HasSubstr("--accept-peer-url=2=http"));
+}
+
 TEST(MovedMember, TwoOfThreeRegainAQuorumWithTheFlagAndKeepItAfterTheUpdate) {
   for (std::uint64_t seed = 1; seed <= 4; ++seed) {
     SCOPED_TRACE(seed);
