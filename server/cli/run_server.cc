@@ -17,10 +17,13 @@
 #include <ctime>
 #include <fstream>
 #include <functional>
+#include <future>
 #include <memory>
 #include <optional>
 #include <sstream>
 #include <string>
+#include <thread>
+#include <utility>
 #include <vector>
 
 #include <fmt/format.h>
@@ -244,16 +247,19 @@ class ServerProcess final : private MemberHost {
           member.stop(Member::Flush::kNo);
         }
       }
-      if (store_hangs_) {
-        log_.info("stopped");
-        exit_at_once(log_, exit_code_);
+      if (!folders) {
+        log_.error("the member has stopped, because a directory has changed",
+                   {{"error", folders.error().message}});
+        exit_code_ = 1;
+        restarts_ = false;
+      }
+      if (restarts_ && !has_stop_signal_) {
+        exit_after(kStopTimeout, 1);
+      } else {
+        exit_after(kCloseTimeout, exit_code_);
       }
     }
-    if (!folders) {
-      log_.error("the member has stopped, because a directory has changed",
-                 {{"error", folders.error().message}});
-      return 1;
-    }
+    watchdog_ = {};
     if (restarts_ && !has_stop_signal_) {
       return std::nullopt;
     }
@@ -265,6 +271,24 @@ class ServerProcess final : private MemberHost {
 
  private:
   static constexpr int kRunning = -1;
+  // The time for a whole shutdown, apart from the leadership transfer.
+  static constexpr Duration kStopTimeout = std::chrono::seconds{20};
+  // The time for closing the files of a member that has stopped.
+  static constexpr Duration kCloseTimeout = std::chrono::seconds{3};
+
+  // Ends the process after the timeout, unless `watchdog_` is replaced first. A thread that waits
+  // for a hanging disk can't be interrupted. Exiting is as safe as a crash.
+  void exit_after(Duration timeout, int exit_code) {
+    watchdog_ = std::jthread{[this, timeout, exit_code](const std::stop_token& stop) {
+      std::promise<void> stopped;
+      const std::stop_callback on_stop{stop, [&stopped] { stopped.set_value(); }};
+      if (stopped.get_future().wait_for(timeout) == std::future_status::timeout) {
+        log_.warn("shutdown timed out, exiting without closing the WAL and the store",
+                  {{"advice", "no acknowledged write is lost; check the disks for stalled I/O"}});
+        exit_at_once(log_, exit_code);
+      }
+    }};
+  }
 
   // The allocator keeps freed memory for half a minute, which saves CPU time. But a growing index
   // or a compaction frees so much in this time that Linux would kill a member in a small container.
@@ -291,7 +315,9 @@ class ServerProcess final : private MemberHost {
       member.reload_certificates();
     } else {
       log_.info("received a signal to stop");
-      has_stop_signal_ = true;
+      if (!std::exchange(has_stop_signal_, true)) {
+        exit_after(kStopTimeout + options_.election_timeout, 0);
+      }
       member.stop();
     }
   }
@@ -343,7 +369,6 @@ class ServerProcess final : private MemberHost {
       notify_systemd(log_, "STOPPING=1");
     }
   }
-  void on_store_hangs() override { store_hangs_ = true; }
   void on_stopped(const Result<void>& result) override {
     exit_code_ = result ? 0 : 1;
     ::kill(::getpid(), kWakeSignal);
@@ -355,10 +380,10 @@ class ServerProcess final : private MemberHost {
   std::unique_ptr<TraceFile> trace_file_;
   std::atomic<int> exit_code_{kRunning};
   std::atomic<bool> restarts_ = false;
-  std::atomic<bool> store_hangs_ = false;
   std::atomic<const rpc::Router*> router_ = nullptr;  // of the member, once its port is open
   std::uint64_t evictions_ = 0;  // connections that the port had closed at the last check
   bool has_stop_signal_ = false;
+  std::jthread watchdog_;
 };
 
 // Logs an error that prevents the start, and returns the exit code.

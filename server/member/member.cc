@@ -785,7 +785,6 @@ void Member::on_flushed(const Result<void>& flushed) {
 
 void Member::on_flush_timeout() {
   if (awaits_flush_) {
-    host_.on_store_hangs();
     on_flushed(Error{ErrorCode::kIo, "the disk has not finished it in time"});
   }
 }

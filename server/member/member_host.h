@@ -71,11 +71,8 @@ class MemberHost {
   virtual void will_restart() = 0;
   // Reports that the member begins to stop.
   virtual void on_stopping() {}
-  // Reports that the last flush of the store takes too long. The destructor of the member would
-  // wait for it, so the host should end its process after on_stopped() without destroying it.
-  virtual void on_store_hangs() {}
-  // Reports that another thread may now destroy the member. The member has already logged an error
-  // in `result`. A removal from the cluster is no error.
+  // Reports that another thread may now destroy the member, which blocks while a disk hangs. The
+  // member has already logged an error in `result`. A removal from the cluster is no error.
   virtual void on_stopped(const Result<void>& result) = 0;
 };
 
