@@ -124,7 +124,14 @@ void warn_about(const migrate::LogRest& rest) {
                "shows the damage.\n",
                rest.entries);
   }
-  if (rest.is_damaged || rest.has_auth_changes) {
+  if (rest.has_torn_end) {
+    fmt::print(stderr,
+               "WARNING: the end of the log is torn or damaged. A power failure can tear the last "
+               "write, which\nwas never acknowledged. But if the disk damaged the log, the "
+               "snapshot may lack any number of\nrecent writes. Check that the revision below is "
+               "as high as you expect.\n");
+  }
+  if (rest.is_damaged || rest.has_torn_end || rest.has_auth_changes) {
     fmt::print(stderr,
                "WARNING: the missing entries may have enabled authentication, or changed users and "
                "roles. Check\nthem before clients can reach the restored member.\n");
@@ -168,7 +175,7 @@ int extract(const ExtractArguments& arguments) {
       extracted->revision, extracted->keys, extracted->keys == 1 ? "key" : "keys", arguments.file,
       extracted->last.term.value(), extracted->last.index.value());
   fmt::print("log entries left out: {}{}; authentication is {}\n", extracted->rest.entries,
-             extracted->rest.is_damaged ? " or more" : "",
+             extracted->rest.is_damaged || extracted->rest.has_torn_end ? " or more" : "",
              extracted->has_auth ? "enabled" : "disabled");
   return 0;
 }

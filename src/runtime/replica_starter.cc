@@ -26,11 +26,10 @@ Error machine_is_ahead(GroupId group, const LogPosition& applied, Index last) {
   return corrupt(
       describe(group) + ": the state machine has applied " + describe(applied) +
       ", but the log ends at " + std::to_string(last.value()) +
-      ": one of them belongs to another node, or was restored from a backup. The state machine "
-      "may have the newest data, so keep its files. To replace this one replica, remove this node "
-      "from the group at the leader, move the state machine's files away, start the node, and "
-      "continue with docs/library/operate.md#replace-a-failed-replica. If the node's directory is "
-      "an older copy, replace the whole node instead");
+      ". Either the end of the log was damaged, or the log is an older copy or belongs to another "
+      "node. The state machine may hold the only copy of the newest data, so don't move or delete "
+      "its files. If the other nodes have a leader, replace this node. Otherwise, start them or "
+      "save the state machine's data first (for a server, with `quorate snapshot extract`)");
 }
 
 }  // namespace

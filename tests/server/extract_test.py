@@ -261,10 +261,43 @@ def test_a_hanging_disk_does_not_prevent_a_stop(cluster):
     with hanging_disks([member]):
         member.process.terminate()
         member.wait_for_log("the store was not flushed")
-        member.wait_for_log("stopped")
+        member.wait_for_log("shutdown timed out")
     assert member.wait_for_exit() == 0
     member.start()
     assert member.get("k") == "v"
+
+
+def test_a_hanging_log_disk_does_not_prevent_a_stop(cluster):
+    leader, other, _ = cluster.start_new("abc")
+    cluster.move_leader(leader)
+    with hanging_disks([leader], only=leader.data.glob("member/node/log/*")):
+        other.put("k", "v")
+        leader.process.terminate()
+        leader.wait_for_log("shutdown timed out")
+    assert leader.wait_for_exit() == 0
+    leader.start()
+    assert leader.get("k") == "v"
+
+
+@pytest.mark.parametrize("is_clean", [True, False], ids=["stopped", "killed"])
+def test_damage_at_the_end_of_the_log_is_reported(cluster, extract, is_clean):
+    member = cluster.start_single()
+    member.put("early", "v")
+    member.put("late", MARK)
+    member.put("last", "v")
+    member.stop() if is_clean else member.kill()
+    segment, = (path for path in member.data.glob("member/node/log/*") if MARK.encode() in path.read_bytes())
+    with segment.open("r+b") as file:
+        used = file.read().rstrip(b"\0")
+        file.seek(used.index(MARK.encode()))
+        file.write(random.Random(1).randbytes(len(used) - file.tell()))
+    done = extract(member.data)
+    assert "the end of the log is torn or damaged" in done.stderr and "or more;" in done.stdout
+    assert f"with {'3 keys' if is_clean else '1 key'} " in done.stdout
+    if is_clean:
+        member.launch()
+        member.wait_for_log("the end of the log was damaged")
+        assert member.wait_for_exit() == 1
 
 
 def test_the_saved_keys_end_before_a_transaction_that_compares_a_lost_value(only_member, extract, restore):

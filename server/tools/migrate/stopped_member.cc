@@ -156,6 +156,7 @@ Result<StoppedMember> StoppedMember::open_despite_losses(env::Files& files,
   auto opened = wal::Wal::open(*member.files_, std::move(*directory), {});
   QUORATE_RETURN_IF_ERROR(opened);
   member.has_unknown_losses_ = !opened->unknown.empty();
+  member.has_torn_end_ = opened->torn.has_value();
   member.log_ = std::move(opened->wal);
   auto group = member.log_->outline(kStoreGroup);
   QUORATE_RETURN_IF_ERROR(group);
@@ -250,6 +251,7 @@ Result<void> StoppedMember::apply_log(ReplayedStore& replayed, const kv::StoreLo
     }
   }
   rest.is_damaged = rest.is_damaged || has_unknown_losses_;
+  rest.has_torn_end = has_torn_end_;
   return {};
 }
 

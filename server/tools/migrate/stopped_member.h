@@ -22,6 +22,7 @@ struct LogRest {
   bool has_auth_changes = false;   // among those that are readable
   bool depends_on_losses = false;  // see kv::depends_on_losses()
   bool is_damaged = false;         // so the log may also have had more entries
+  bool has_torn_end = false;       // normal after a crash, but damage can look the same
 };
 
 struct ReplayedStore {
@@ -70,6 +71,7 @@ class StoppedMember {
   MemberPaths paths_;
   std::unique_ptr<wal::Wal> log_;
   bool has_unknown_losses_ = false;
+  bool has_torn_end_ = false;
   wal::GroupOutline group_;
   Configuration configuration_;
 };
