@@ -1032,6 +1032,40 @@ def test_undo_writes_nothing_while_an_object_of_any_namespace_waits_for_a_finali
     assert saved.run(*words).returncode == 1, "an empty plan is no success either"
 
 
+def test_undo_is_also_blocked_by_an_object_that_was_marked_just_before_its_moment(model, saved):
+    create_application(model)
+    as_of = model.put(DATABASE, object_of("Database", is_marked=True))
+    model.delete("/k8s/configmaps/")
+    saved.save()
+    refused = saved.run("undo", "--namespace=shop", f"--as-of={as_of}", "--yes")
+    assert refused.returncode == 1 and DATABASE in refused.stderr and state_of(model.member) == model.state
+
+
+def test_a_volume_with_the_policy_delete_comes_back_only_after_its_claim(model, saved):
+    create_application(model)
+    as_of = model.put(VOLUME, object_of("Volume", spec={
+        "persistentVolumeReclaimPolicy": "Delete", "claimRef": {"namespace": "shop", "name": "data", "uid": "claim"}}))
+    for key in CLAIM, VOLUME:
+        model.delete_key(key)
+    saved.save()
+    words = "undo", VOLUME, f"--as-of={as_of}", "--yes"
+    assert f"first restore its claim {CLAIM}" in saved.run(*words).stderr
+    model.member.put(CLAIM, object_of("Claim", uid="another"))
+    assert saved.run(*words).returncode == 1 and VOLUME not in state_of(model.member)
+    model.member.etcdctl("del", CLAIM)
+    assert "their volumes are gone" in saved.run("undo", "--namespace=shop", *words[2:]).stderr
+    assert saved.run(*words).returncode == 0 and VOLUME in state_of(model.member)
+
+
+def test_undo_names_a_secret_that_was_replaced_in_another_namespace(model, saved):
+    create_application(model)
+    model.delete("/k8s/configmaps/")
+    saved.save()
+    model.delete_key(NOT_SHOP[1])
+    model.put(NOT_SHOP[1], object_of("Other", uid="new"))
+    assert f"{NOT_SHOP[1]} was replaced" in saved.run("undo", *saved.printed_words(), "--yes").stderr
+
+
 def test_undo_notices_a_deletion_that_begins_while_it_waits_for_the_answer(model, saved):
     create_application(model)
     model.delete("/k8s/configmaps/")
@@ -1048,10 +1082,11 @@ def test_routine_earlier_encrypted_and_foreign_deletions_dont_block_an_undo(mode
     stuck, encrypted = "/k8s/persistentvolumeclaims/shop2/stuck", "/k8s/secrets/shop2/encrypted"
     create_application(model)
     model.put_all({stuck: object_of("Claim", is_marked=True), "/other/namespaces/a": object_of("Namespace"), "/app/key": "v"})
+    model.compact(model.revision)
     as_of = model.delete("/k8s/configmaps/") - 1
     model.delete("/app/")
     model.put_all({key: object_of("Other", is_marked=True, uid="changed") for key in (
-        stuck, "/k8s/pods/shop2/a", "/k8s/jobs/shop2/a", "/k8s/volumeattachments/a", "/other/example.com/databases/a/b")}
+        "/k8s/pods/shop2/a", "/k8s/jobs/shop2/a", "/k8s/volumeattachments/a", "/other/example.com/databases/a/b")}
         | {encrypted: "k8s:enc:aescbc:v1:key:data", DATABASE: object_of("Database", spec={"deletionTimestamp": "embedded"})})
     saved.save()
     done = saved.run("undo", "--namespace=shop", f"--as-of={as_of}", "--yes")
@@ -1114,7 +1149,7 @@ def test_a_bystanders_later_revocations_and_rotations_are_no_part_of_the_mistake
     model.put(SECRET, object_of("Secret", uid="new"))
     saved.save()
     done = saved.run("undo", "--namespace=shop", f"--as-of={as_of}", "--yes")
-    assert done.returncode == 0 and "replaced after the mistake" in done.stderr and binding not in state_of(model.member)
+    assert done.returncode == 0 and "replaced by another object" in done.stderr and binding not in state_of(model.member)
 
 
 @pytest.mark.parametrize("source", ["snapshot", "folder"])

@@ -358,6 +358,20 @@ def test_the_guide_keeps_the_data_of_objects_that_are_still_terminating(quorate)
         kubernetes.wait("the claim is lost", lambda: state()[0][2] == "Lost")
         undo(command)
 
+        # If the claim goes away too, it must come back first.
+        for path in f"{VOLUMES}/orders", f"{claims}/orders":
+            assert kubernetes.client.call("PATCH", f"{path}?fieldManager=test", {
+                "apiVersion": "v1", "kind": "PersistentVolume" + "Claim" * (claims in path),
+                "metadata": {"name": "orders", "finalizers": ["example.com/hold"]}})
+            assert kubernetes.client.call("DELETE", path)
+        command = refused_undo("/registry/persistentvolumes/", "persistentvolumeclaims/shop/orders\n  /registry/persistentvolumes/orders")
+        for target in "pv orders", "pvc orders -n shop":
+            kubectl("patch database .*", target=target)
+        kubernetes.wait("both are gone", lambda: len(state()) == 3)
+        assert "first restore its claim" in operator.run(command, "--yes").stderr
+        assert "their volumes are gone" in operator.run(f"backup undo now.db --namespace shop --as-of {as_of}", "--yes").stderr
+        undo(command)
+
         # Without the procedure, the same controllers do destroy the data.
         assert kubernetes.client.call("DELETE", f"{DATABASES}/orders")
         kubernetes.wait("the data is destroyed", lambda: not data.exists())

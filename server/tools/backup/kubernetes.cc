@@ -67,12 +67,14 @@ std::string metadata_of(std::string_view value) { return part_of(value, 1); }
 //
 // No function of this file copies a JSON value. Unlike the parser, a copy is recursive, so a deeply
 // nested value would overflow the stack.
-std::string text_in_spec(std::string_view value, int number, const char* name) {
+std::string text_in_spec(std::string_view value, int number, const std::string& name) {
   if (value.starts_with(kProtobufPrefix)) {
     return field_of(part_of(value, 2), number);
   }
   try {
-    return nlohmann::json::parse(value).at("spec").at(name).get<std::string>();
+    return nlohmann::json::parse(value)
+        .at(nlohmann::json::json_pointer{"/spec/" + name})
+        .get<std::string>();
   } catch (const nlohmann::json::exception&) {
     return {};
   }
@@ -255,6 +257,19 @@ std::optional<std::string> volume_of(std::string_view root, std::string_view cla
     return std::nullopt;
   }
   return fmt::format("{}persistentvolumes/{}", root, name);
+}
+
+std::optional<ClaimReference> claim_of(std::string_view root, std::string_view volume) {
+  const auto text = [volume](int number, const char* name) {
+    constexpr int kClaimRef = 4;
+    return volume.starts_with(kProtobufPrefix)
+               ? field_of(field_of(part_of(volume, 2), kClaimRef), number)
+               : text_in_spec(volume, 0, fmt::format("claimRef/{}", name));
+  };
+  ClaimReference claim{
+      fmt::format("{}persistentvolumeclaims/{}/{}", root, text(2, "namespace"), text(3, "name")),
+      text(4, "uid")};
+  return claim.uid.empty() ? std::nullopt : std::optional{std::move(claim)};
 }
 
 bool deletes_its_storage(std::string_view volume) {

@@ -88,6 +88,12 @@ enum class Identity : std::uint8_t { kSameObject, kOtherObject, kUnknown };
 
 // Returns the key of the volume of a claim, unless it has none, or is encrypted.
 std::optional<std::string> volume_of(std::string_view root, std::string_view claim);
+struct ClaimReference {
+  std::string key;
+  std::string uid;
+};
+// Returns the claim to which a volume is bound, unless it has none, or is encrypted.
+std::optional<ClaimReference> claim_of(std::string_view root, std::string_view volume);
 // Returns whether a volume has the reclaim policy Delete. Returns false if it is encrypted.
 [[nodiscard]] bool deletes_its_storage(std::string_view volume);
 

@@ -9,10 +9,10 @@
 namespace quorate::backup {
 namespace {
 
-// Returns the live keys below the root that were written after the state. A filter on the revision
-// would be simpler, but makes etcd ignore the limit and load all values at once.
+// Returns the live keys below the root that find_pending_deletions() must read. A filter on the
+// revision would be simpler, but makes etcd ignore the limit and load all values at once.
 std::vector<std::string> changed_keys(Connection& connection, const std::string& root,
-                                      const Replay& state) {
+                                      const Replay& state, std::int64_t since) {
   constexpr std::int64_t kKeysPerPage = 2000;
   etcdserverpb::RangeRequest request;
   request.set_key(root);
@@ -25,7 +25,8 @@ std::vector<std::string> changed_keys(Connection& connection, const std::string&
         value_or_fail(connection.call<etcdserverpb::RangeResponse>(kRangePath, request));
     for (const mvccpb::KeyValue& pair : page.kvs()) {
       const auto old = state.keys().find(pair.key());
-      if (old == state.keys().end() || old->second.revision.main != pair.mod_revision()) {
+      if (pair.mod_revision() > since || old == state.keys().end() ||
+          old->second.revision.main != pair.mod_revision()) {
         keys.push_back(pair.key());
       }
       request.set_key(pair.key() + '\0');
@@ -39,33 +40,18 @@ std::vector<std::string> changed_keys(Connection& connection, const std::string&
 }  // namespace
 
 PendingDeletions find_pending_deletions(Connection& connection, const std::set<std::string>& roots,
-                                        const Replay& state, const Interval& interval) {
+                                        const Replay& state, std::int64_t since) {
   PendingDeletions pending;
-  std::vector<kv::Revision> old_puts;
   const auto add = [&](const std::string& key, const std::optional<mvccpb::KeyValue>& live) {
     if (live && kubernetes::encryption_key_of(live->value())) {
       pending.encrypted.push_back(key);
     } else if (live && kubernetes::is_marked_for_deletion(live->value())) {
-      pending.marked.insert(key);
-      const auto old = state.keys().find(key);
-      if (old != state.keys().end() && old->second.create_revision == live->create_revision()) {
-        old_puts.push_back(old->second.revision);
-      }
+      pending.marked.push_back(key);
     }
   };
   for (const std::string& root : roots) {
-    visit_keys(connection, changed_keys(connection, root, state), add);
+    visit_keys(connection, changed_keys(connection, root, state, since), add);
   }
-  if (old_puts.empty()) {
-    return pending;
-  }
-  // An object that was already stuck before the mistake has nothing to do with it.
-  succeed_or_fail(state.visit_puts(interval, std::move(old_puts), [&](const kv::KeyChange& put) {
-    if (kubernetes::is_marked_for_deletion(put.value)) {
-      pending.marked.erase(std::string{put.key});
-    }
-    return Result<void>{};
-  }));
   return pending;
 }
 

@@ -17,12 +17,14 @@ inline constexpr std::string_view kPendingDeletionAdvice =
     "destroyed. Then follow \"Objects are still Terminating\" in the undo guide.";
 
 struct PendingDeletions {
-  std::set<std::string> marked;        // for deletion, after the state of the undo
-  std::vector<std::string> encrypted;  // changed since that state, so possibly marked
+  std::vector<std::string> marked;     // for deletion
+  std::vector<std::string> encrypted;  // so possibly marked
 };
 
-// Searches the live cluster below these roots. Ends the command after an error.
+// Searches the live objects below these roots that were written after the revision `since`, or
+// differ from `state`. An object that has been stuck for longer has nothing to do with the mistake.
+// Ends the command after an error.
 PendingDeletions find_pending_deletions(Connection& connection, const std::set<std::string>& roots,
-                                        const Replay& state, const Interval& interval);
+                                        const Replay& state, std::int64_t since);
 
 }  // namespace quorate::backup

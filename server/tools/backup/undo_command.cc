@@ -156,10 +156,10 @@ std::vector<std::string> check_pending(ctl::Context& context, const PendingDelet
   std::vector<std::string> warnings;
   if (!pending.marked.empty()) {
     warnings.push_back(fmt::format(
-        "these objects were marked for deletion after --as-of and are waiting for a finalizer:{}\n"
+        "these objects were recently marked for deletion and are waiting for a finalizer:{}\n"
         "The undo can't cancel their deletion. Restoring or restarting their controller will "
         "complete it. {}",
-        lines_of({pending.marked.begin(), pending.marked.end()}), kPendingDeletionAdvice));
+        lines_of(pending.marked), kPendingDeletionAdvice));
     if (!context.arguments().on("ignore-pending-deletions")) {
       throw ctl::CommandError{ctl::kExitError,
                               warnings[0] +
@@ -169,8 +169,8 @@ std::vector<std::string> check_pending(ctl::Context& context, const PendingDelet
   }
   if (!pending.encrypted.empty()) {
     warnings.push_back(fmt::format(
-        "can't check whether Kubernetes is still deleting the encrypted objects that changed after "
-        "--as-of ({}, such as {}); look for a deletionTimestamp with kubectl before continuing",
+        "can't check whether Kubernetes is still deleting the encrypted objects that changed "
+        "recently ({}, such as {}); look for a deletionTimestamp with kubectl before continuing",
         pending.encrypted.size(), printable(pending.encrypted.front())));
   }
   return warnings;
@@ -183,15 +183,17 @@ UndoPlan select_keys(ctl::Context& context, const Replay& state) {
            context.arguments().on("cluster-scoped")}};
 }
 
-// Completes the plan, shows it with the warnings about its source, and writes the keys.
+// Completes the plan, shows it with the warnings about its source, and writes the keys. The
+// history that may belong to the mistake begins after the revision `recent`.
 void carry_out(ctl::Context& context, Connection& connection, const Replay& state,
-               const Interval& interval, UndoPlan& plan, const std::vector<std::string>& warnings) {
+               const Interval& interval, std::int64_t recent, UndoPlan& plan,
+               const std::vector<std::string>& warnings) {
   if (context.arguments().given("to")) {
     plan.keep_only_deleted();
   }
   const auto check_cluster = [&] {
-    return check_pending(
-        context, find_pending_deletions(connection, plan.selected_roots(), state, interval));
+    return check_pending(context,
+                         find_pending_deletions(connection, plan.selected_roots(), state, recent));
   };
   const std::vector<std::string> pending_warnings = check_cluster();
   plan.complete(context.env().files(), interval, connection, context.arguments().on("with-leases"));
@@ -260,6 +262,7 @@ void undo_from_folder(ctl::Context& context) {
     return Result<void>{};
   };
   Reached earlier = interval.position_before(shortly_before);
+  const std::int64_t recent = earlier.revision;
   succeed_or_fail(
       read_changes(files, interval, {.revision = reached.revision}, earlier, {visit}, {}));
   succeed_or_fail(read_changes(files, interval, to, reached, {visit}, ctl::ProgressLine{}));
@@ -270,7 +273,7 @@ void undo_from_folder(ctl::Context& context) {
         fmt::format("the backup is of cluster {:x}, but the keys will be written to cluster {:x}",
                     state.cluster_id(), cluster.cluster_id));
   }
-  carry_out(context, connection, state, interval, plan, warnings);
+  carry_out(context, connection, state, interval, recent, plan, warnings);
 }
 
 // A snapshot does not name its cluster. But the keys that had been unchanged for the longest time
@@ -330,7 +333,7 @@ void undo_from_snapshot(ctl::Context& context) {
   }
   Interval history;
   history.first_revision = snapshot.first_revision();
-  carry_out(context, connection, state, history, plan, warnings);
+  carry_out(context, connection, state, history, history.first_revision, plan, warnings);
 }
 
 int run_undo(ctl::Context& context) {

@@ -246,6 +246,7 @@ void UndoPlan::complete(env::Files& files, const Interval& interval, Connection&
   leave_out_unknown_versions(connection);
   leave_out_recreated_objects();
   leave_out_unless_named();
+  check_volumes(connection);
   for (const auto& [key, planned] : keys_) {
     if (holds_state(resource_of(key))) {
       watched_[key].is_expected = true;
@@ -275,9 +276,11 @@ void UndoPlan::complete(env::Files& files, const Interval& interval, Connection&
 // Removes the keys that exist. Returns the claims and Secrets among them that were created again.
 UndoPlan::Keys UndoPlan::take_existing(Connection& connection) {
   std::vector<etcdserverpb::RangeRequest> requests;
-  for (const auto& [key, planned] : keys_) {
-    requests.emplace_back().set_key(key);
-    requests.back().set_keys_only(true);
+  for (const auto& [key, put] : state_.keys()) {
+    if (keys_.contains(key) || watched_.contains(key)) {
+      requests.emplace_back().set_key(key);
+      requests.back().set_keys_only(true);
+    }
   }
   const auto responses =
       value_or_fail(connection.call_all<etcdserverpb::RangeResponse>(kRangePath, requests));
@@ -286,10 +289,16 @@ UndoPlan::Keys UndoPlan::take_existing(Connection& connection) {
     if (responses[i].kvs().empty()) {
       continue;
     }
+    const KeyState& put = state_.keys().at(requests[i].key());
+    const bool is_same = responses[i].kvs(0).create_revision() == put.create_revision;
     auto existing = keys_.extract(requests[i].key());
+    if (existing.empty()) {  // it isn't selected, so its replacement is only worth a warning
+      if (!is_same) {
+        created_again.emplace(requests[i].key(), Key{.put = put, .is_later = true});
+      }
+      continue;
+    }
     ++existing_;
-    const bool is_same =
-        responses[i].kvs(0).create_revision() == existing.mapped().put.create_revision;
     // A marked object still exists, but not for long.
     Key& planned = existing.mapped();
     planned.is_later =
@@ -346,6 +355,28 @@ void UndoPlan::check_parents(Connection& connection) {
   }
 }
 
+// Kubernetes destroys the data of a volume with the policy Delete as soon as it misses the claim.
+void UndoPlan::check_volumes(Connection& connection) const {
+  for (const auto& [key, planned] : keys_) {
+    if (resource_of(key) != Resource::kVolume ||
+        !kubernetes::deletes_its_storage(value_of(planned))) {
+      continue;
+    }
+    const auto claim = kubernetes::claim_of(kubernetes::root_of(roots_, key), value_of(planned));
+    const auto live = claim ? read_key(connection, claim->key) : std::nullopt;
+    const auto ownership = live ? kubernetes::ownership_of(live->value()) : std::nullopt;
+    if (claim && (!live || kubernetes::is_marked_for_deletion(live->value()) ||
+                  (ownership && ownership->uid != claim->uid))) {
+      throw ctl::CommandError{
+          ctl::kExitError,
+          fmt::format(
+              "nothing was written, because Kubernetes would destroy the data of {}, whose "
+              "reclaim policy is Delete; first restore its claim {} with a separate command",
+              printable(key), printable(claim->key))};
+    }
+  }
+}
+
 // The files have the values in the order of their last change, but the undo needs them in the order
 // of their creation. So they are copied into a temporary file.
 void UndoPlan::load_values(env::Files& files, const Interval& interval, Keys& created_again) {
@@ -377,7 +408,7 @@ void UndoPlan::find_replaced(Connection& connection, const Keys& created_again) 
         kubernetes::compare_objects(value_of(planned), live->value(), live->version() > 1);
     if (identity == kubernetes::Identity::kOtherObject && planned.is_later) {
       warnings_.push_back(fmt::format(
-          "{} was replaced after the mistake, and keeps its new content", printable(key)));
+          "{} was replaced by another object, and keeps its new content", printable(key)));
     } else if (identity == kubernetes::Identity::kOtherObject) {
       left_out_[key] = "someone has created another object in its place";
       replaced_.push_back(key);

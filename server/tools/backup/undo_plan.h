@@ -110,6 +110,7 @@ class UndoPlan {
   void load_values(env::Files& files, const Interval& interval, Keys& created_again);
   void find_replaced(Connection& connection, const Keys& created_again);
   void check_parents(Connection& connection);
+  void check_volumes(Connection& connection) const;
   void find_mistake();
   void find_later_keys();
   [[nodiscard]] bool has_changed(const Key& planned) const;
