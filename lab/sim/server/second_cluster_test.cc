@@ -602,6 +602,18 @@ TEST(MovedMember, EachMemberNamesTheFlagIfAllAddressesHaveChanged) {
   EXPECT_THAT(hosts.refused_by(5).at(0).advice(), HasSubstr("--accept-peer-url=2=http"));
 }
 
+TEST(MovedMember, AMemberThatMissedItsUpdateDoesNotCallItselfACopyBecauseOnePeerIsDown) {
+  Hosts hosts{1};
+  hosts.found({1, 2, 3});
+  hosts.power_off(1);
+  hosts.update_url(2, 1, 4);
+  hosts.power_off(3);
+  hosts.copy(1, 4);
+  hosts.start(4);
+  ASSERT_TRUE(hosts.writes(4));
+  EXPECT_THAT(hosts.refused_by(4), testing::IsEmpty());
+}
+
 TEST(MovedMember, TwoOfThreeRegainAQuorumWithTheFlagAndKeepItAfterTheUpdate) {
   for (std::uint64_t seed = 1; seed <= 4; ++seed) {
     SCOPED_TRACE(seed);
