@@ -232,6 +232,7 @@ class ServerProcess final : private MemberHost {
     Result<void> folders;
     {
       Member member{env_, log_, *this, options_, config};
+      std::future<Result<void>> check;  // on another thread, because a dead mount blocks it
       for (std::uint64_t tick = 1; exit_code_ == kRunning; ++tick) {
         constexpr timespec kTenthOfASecond{0, 100'000'000};
         const int signal = ::sigtimedwait(&signals, nullptr, &kTenthOfASecond);
@@ -240,23 +241,27 @@ class ServerProcess final : private MemberHost {
         }
         release_memory_if_needed();
         log_.report_drops(env_.now());
-        if (folders && (tick % 10 == 0 || signal > 0)) {
-          folders = check_pinned_folders(options_.data_dir, options_.wal_dir, env_.files());
+        if (check.valid() && check.wait_for(Duration{0}) == std::future_status::ready) {
+          folders = check.get();
         }
         if (!folders) {
           member.stop(Member::Flush::kNo);
+        } else if (!check.valid() && (tick % 10 == 0 || signal > 0)) {
+          check = std::async(std::launch::async, [this] { return check_folders(); });
         }
+        if ((has_stop_signal_ || is_stopping_ || !folders) && !watchdog_.joinable()) {
+          exit_after(kStopTimeout + options_.election_timeout);
+        }
+      }
+      exit_after(restarts_ && !has_stop_signal_ ? kStopTimeout : kCloseTimeout);
+      if (folders) {
+        folders = check_folders();
       }
       if (!folders) {
         log_.error("the member has stopped, because a directory has changed",
                    {{"error", folders.error().message}});
         exit_code_ = 1;
         restarts_ = false;
-      }
-      if (restarts_ && !has_stop_signal_) {
-        exit_after(kStopTimeout, 1);
-      } else {
-        exit_after(kCloseTimeout, exit_code_);
       }
     }
     watchdog_ = {};
@@ -278,14 +283,14 @@ class ServerProcess final : private MemberHost {
 
   // Ends the process after the timeout, unless `watchdog_` is replaced first. A thread that waits
   // for a hanging disk can't be interrupted. Exiting is as safe as a crash.
-  void exit_after(Duration timeout, int exit_code) {
-    watchdog_ = std::jthread{[this, timeout, exit_code](const std::stop_token& stop) {
+  void exit_after(Duration timeout) {
+    watchdog_ = std::jthread{[this, timeout](const std::stop_token& stop) {
       std::promise<void> stopped;
       const std::stop_callback on_stop{stop, [&stopped] { stopped.set_value(); }};
       if (stopped.get_future().wait_for(timeout) == std::future_status::timeout) {
         log_.warn("shutdown timed out, exiting without closing the WAL and the store",
                   {{"advice", "no acknowledged write is lost; check the disks for stalled I/O"}});
-        exit_at_once(log_, exit_code);
+        exit_at_once(log_, has_stop_signal_ && exit_code_ != 1 ? 0 : 1);
       }
     }};
   }
@@ -305,6 +310,10 @@ class ServerProcess final : private MemberHost {
     }
   }
 
+  Result<void> check_folders() {
+    return check_pinned_folders(options_.data_dir, options_.wal_dir, env_.files());
+  }
+
   void on_signal(int signal, Member& member) {
     if (signal == SIGUSR1 || signal == SIGUSR2) {
       const Severity level =
@@ -315,9 +324,7 @@ class ServerProcess final : private MemberHost {
       member.reload_certificates();
     } else {
       log_.info("received a signal to stop");
-      if (!std::exchange(has_stop_signal_, true)) {
-        exit_after(kStopTimeout + options_.election_timeout, 0);
-      }
+      has_stop_signal_ = true;
       member.stop();
     }
   }
@@ -365,6 +372,7 @@ class ServerProcess final : private MemberHost {
   void on_ready() override { notify_systemd(log_, "READY=1"); }
   void will_restart() override { restarts_ = true; }
   void on_stopping() override {
+    is_stopping_ = true;
     if (!restarts_) {  // otherwise systemd would kill the process after its timeout for a stop
       notify_systemd(log_, "STOPPING=1");
     }
@@ -382,7 +390,8 @@ class ServerProcess final : private MemberHost {
   std::atomic<bool> restarts_ = false;
   std::atomic<const rpc::Router*> router_ = nullptr;  // of the member, once its port is open
   std::uint64_t evictions_ = 0;  // connections that the port had closed at the last check
-  bool has_stop_signal_ = false;
+  std::atomic<bool> is_stopping_ = false;
+  std::atomic<bool> has_stop_signal_ = false;
   std::jthread watchdog_;
 };
 

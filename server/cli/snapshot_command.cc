@@ -120,9 +120,7 @@ void warn_about(const migrate::LogRest& rest) {
   if (rest.is_damaged) {
     fmt::print(stderr,
                "WARNING: the log is damaged or outdated, so the snapshot may also lack writes that "
-               "this\nmember has received. At least {} entries are left out. `quorate log verify` "
-               "shows the damage.\n",
-               rest.entries);
+               "this\nmember has received. `quorate log verify` shows the damage.\n");
   }
   if (rest.has_torn_end) {
     fmt::print(stderr,

@@ -28,9 +28,9 @@ def attached(command, members):
         yield
 
 
-def hanging_disks(members, only=()):
-    """Blocks the syncs of these members during a `with` statement. `only` restricts this to some files."""
-    return attached([*strace("fdatasync,fsync", "delay_enter=600s"), *(f"-P{path}" for path in only)], members)
+def hanging_disks(members, only=(), calls="fdatasync,fsync"):
+    """Blocks the syncs or other calls of these members during a `with` statement. `only` restricts this to some files."""
+    return attached([*strace(calls, "delay_enter=600s"), *(f"-P{path}" for path in only)], members)
 
 
 def slow_disks(members):

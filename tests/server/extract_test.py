@@ -1,10 +1,13 @@
 """Tests `quorate snapshot extract`. full_disk_test.py tests it with a read-only disk and a full one."""
 
 import base64
+import contextlib
 import hashlib
 import random
 import re
 import shutil
+import time
+from pathlib import Path
 
 import pytest
 
@@ -277,6 +280,22 @@ def test_a_hanging_log_disk_does_not_prevent_a_stop(cluster):
     assert leader.wait_for_exit() == 0
     leader.start()
     assert leader.get("k") == "v"
+
+
+def test_a_dead_mount_does_not_prevent_a_stop(cluster):
+    member = cluster.start_single()
+
+    def blocked_threads():
+        tasks = Path(f"/proc/{member.process.pid}/task")
+        with contextlib.suppress(OSError):  # a thread has just ended
+            return {each.read_text() for each in tasks.glob("*/status") if "tracing stop" in each.read_text()}
+        return set()
+
+    with hanging_disks([member], calls="%stat,%fstat"):
+        until(lambda: blocked_threads() & (time.sleep(0.2) or blocked_threads()), "the check of the directories hangs")
+        member.process.terminate()
+        member.wait_for_log("shutdown timed out")
+    assert member.wait_for_exit() == 0
 
 
 @pytest.mark.parametrize("is_clean", [True, False], ids=["stopped", "killed"])
