@@ -48,8 +48,8 @@ struct NodeEvent {
     kAwake,      // the group is no longer quiescent
     // The leader `node` has handed over, because the other members commit much faster without it.
     // `text` has the symptom, the measured delays and, if one link is bad, its other end
-    // (docs/library/slow.md#a-sick-leader).
-    kSickLeader,
+    // (docs/library/slow.md#a-slow-leader).
+    kSlowLeader,
     // The state machine has applied nothing for five seconds, or lags so far that this replica
     // accepts no more entries (docs/library/operate.md#a-state-machine-is-slow-or-hangs).
     kStalled,

@@ -30,8 +30,8 @@ struct Member {
   // members can read it in GroupStatus::members. Group::change() replaces it.
   std::string data = {};
   // The group prefers a leader with a high priority: the leader transfers the leadership to a voter
-  // with a higher priority as soon as this voter has applied the log. After the handover of a sick
-  // leader, the group ignores priorities for a while (docs/library/slow.md#a-sick-leader).
+  // with a higher priority as soon as this voter has applied the log. After the handover of a slow
+  // leader, the group ignores priorities for a while (docs/library/slow.md#a-slow-leader).
   std::int32_t priority = 0;
   // A witness votes and acknowledges entries, but stores no commands, has no state machine, and
   // never leads (docs/library/membership.md). A node becomes a witness if this field is set in its

@@ -373,7 +373,7 @@ void Checker::count(const BasicStatus& before, const BasicStatus& after, const O
   for (const StateChange what : output.state_changes) {
     counters_.elections += what == StateChange::kBecameLeader ? 1 : 0;
     counters_.step_downs += what == StateChange::kSteppedDownNoQuorum ||
-                                    what == StateChange::kSteppedDownSick ||
+                                    what == StateChange::kSteppedDownSlow ||
                                     what == StateChange::kSteppedDownRemoved
                                 ? 1
                                 : 0;

@@ -265,13 +265,13 @@ groups:
           summary: "{{ $labels.instance }} answers {{ $labels.type }} requests slowly."
           runbook: docs/server/monitoring.md#quorateslowrequests
 
-      - alert: QuorateSickLeader
-        expr: max by (job, member, symptom) (increase(quorate_sick_leaders_total{job=~"quorate.*"}[1h])) > 0
+      - alert: QuorateSlowLeader
+        expr: max by (job, member, symptom) (increase(quorate_slow_leader_handovers_total{job=~"quorate.*"}[1h])) > 0
         labels:
           severity: warning
         annotations:
           summary: "The member {{ $labels.member }} was too slow to lead ({{ $labels.symptom }})."
-          runbook: docs/server/monitoring.md#quoratesickleader
+          runbook: docs/server/monitoring.md#quorateslowleader
 
       # Keep this limit and the next one below half of --election-timeout.
       - alert: QuorateSlowDisk

@@ -19,7 +19,7 @@ Severity RuntimeLog::choose_severity(const RuntimeEvent& event) const {
   switch (event.kind) {
     case NodeEvent::Kind::kPeerDown:
     case NodeEvent::Kind::kDiskFull:
-    case NodeEvent::Kind::kSickLeader:
+    case NodeEvent::Kind::kSlowLeader:
     case NodeEvent::Kind::kStalled:
     case NodeEvent::Kind::kNote:
       return Severity::kWarn;

@@ -42,7 +42,7 @@ TEST(LeaderHistory, ACampaignWithoutAPreVoteIsAHandover) {
 TEST(LeaderHistory, TheReasonOfThePreviousLeaderReplacesThatOfTheNewOne) {
   LeaderHistory previous;
   previous.add(Term{1}, NodeId{1}, LeaderChange::STARTED, instant(1'000'000));
-  previous.on_state_change(Term{1}, StateChange::kSteppedDownSick);
+  previous.on_state_change(Term{1}, StateChange::kSteppedDownSlow);
   LeaderHistory next;  // its clock differs
   next.add(Term{2}, NodeId{2}, LeaderChange::HANDED_OVER, instant(90'000'000));
   next.merge(previous.report(instant(8'000'000)), instant(92'000'000));
@@ -52,7 +52,7 @@ TEST(LeaderHistory, TheReasonOfThePreviousLeaderReplacesThatOfTheNewOne) {
   EXPECT_EQ(changes[0].age(), 8);
   EXPECT_EQ(changes[0].reason(), LeaderChange::STARTED);
   EXPECT_EQ(changes[1].age(), 3);
-  EXPECT_EQ(changes[1].reason(), LeaderChange::SICK);
+  EXPECT_EQ(changes[1].reason(), LeaderChange::SLOW);
 }
 
 class ConsoleTest : public ServiceTest {

@@ -87,9 +87,9 @@ void add_peers(PrometheusWriter& text, NodeId self, const ServerStats::Values& v
 }
 
 // Each member has all series from the start, because increase() misses the first value of a series.
-void add_sick_leaders(PrometheusWriter& text, NodeId self, const ServerStats::Values& values) {
+void add_slow_leaders(PrometheusWriter& text, NodeId self, const ServerStats::Values& values) {
   using enum raft::Symptom;
-  auto counts = values.sick_leaders;
+  auto counts = values.slow_leaders;
   for (const raft::Symptom symptom : {kSlowDisk, kSlowReplication, kLateTimers, kSlowForwarding}) {
     counts.try_emplace({self, symptom});
     for (const auto& [id, peer] : values.peers) {
@@ -97,7 +97,7 @@ void add_sick_leaders(PrometheusWriter& text, NodeId self, const ServerStats::Va
     }
   }
   text.begin(
-      "quorate_sick_leaders_total", MetricKind::kCounter,
+      "quorate_slow_leader_handovers_total", MetricKind::kCounter,
       "Handovers of leaders whose disk, network or CPU was too slow, by member and symptom.");
   for (const auto& [key, count] : counts) {
     text.add(static_cast<double>(count),
@@ -225,7 +225,7 @@ void add_measures(PrometheusWriter& text, NodeId self, const ServerStats::Values
   text.counter("etcd_debugging_server_lease_expired_total",
                "Expired leases that this member has revoked as the leader.", values.leases_ended);
   add_peers(text, self, values);
-  add_sick_leaders(text, self, values);
+  add_slow_leaders(text, self, values);
   add_resources(text, values.resources);
   add_repairs(text, values);
 }
@@ -339,14 +339,14 @@ double read(const MethodCounts::AtomicCount& number) {
 }
 
 void add_each(PrometheusWriter& text, const rpc::Router& router, const char* name, const char* help,
-              MethodCounts::AtomicCount MethodCounts::* number) {
+              MethodCounts::AtomicCount MethodCounts::*number) {
   text.begin(name, MetricKind::kCounter, help);
   for (const auto& [path, method] : router.methods()) {
     text.add(read((*method.counts).*number), labels_of(method));
   }
 }
 
-double sum(const rpc::Router& router, MethodCounts::AtomicCount MethodCounts::* number) {
+double sum(const rpc::Router& router, MethodCounts::AtomicCount MethodCounts::*number) {
   double all = 0;
   for (const auto& [path, method] : router.methods()) {
     all += read((*method.counts).*number);

@@ -14,8 +14,8 @@ void LeaderHistory::on_state_change(Term term, raft::StateChange what) {
     is_handover_ = !is_pre_candidate_;
   } else if (what == kSteppedDownNoQuorum) {
     set_end(term, LeaderChange::NO_QUORUM);
-  } else if (what == kSteppedDownSick) {
-    set_end(term, LeaderChange::SICK);
+  } else if (what == kSteppedDownSlow) {
+    set_end(term, LeaderChange::SLOW);
   } else if (what == kSteppedDownRemoved) {
     set_end(term, LeaderChange::REMOVED);
   }

@@ -89,7 +89,7 @@ class ServerStats {
     std::uint64_t leases_revoked = 0;
     std::uint64_t leases_ended = 0;  // expired leases that this leader has revoked
     std::uint64_t leases_renewed = 0;
-    std::map<std::pair<NodeId, raft::Symptom>, std::uint64_t> sick_leaders;  // their handovers
+    std::map<std::pair<NodeId, raft::Symptom>, std::uint64_t> slow_leaders;  // their handovers
     bool disk_is_low = false;    // the store is near this member's own limit, or above it
     bool memory_is_low = false;  // the index is near its share of the memory budget, or above it
     std::vector<std::string> outvoted_stores;  // the folders that wait for an operator
@@ -107,9 +107,9 @@ class ServerStats {
   void heartbeat_delayed(Duration late);
   void set_disk_low(bool is_low);
   void set_memory_low(bool is_low);
-  void count_sick_leader(NodeId member, raft::Symptom symptom) {
+  void count_slow_leader(NodeId member, raft::Symptom symptom) {
     const MutexLock lock{mutex_};
-    ++values_.sick_leaders[{member, symptom}];
+    ++values_.slow_leaders[{member, symptom}];
   }
   // Records the refusal. Returns false if it repeats a recent one.
   bool add_refused(const RefusedMember& member);
@@ -129,7 +129,7 @@ class ServerStats {
   void reached(NodeId peer, bool reached);
   // Counts a read that could not be confirmed. `late` means that it timed out.
   void read_failed(bool late);
-  void count(std::uint64_t Values::* what) {
+  void count(std::uint64_t Values::*what) {
     const MutexLock lock{mutex_};
     ++(values_.*what);
   }

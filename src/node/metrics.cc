@@ -40,9 +40,9 @@ void add_events(PrometheusWriter& text, const std::string& self, const EventPubl
   text.begin("quorate_elections_won_total", MetricKind::kCounter,
              "Elections that this node has won.");
   text.add(static_cast<double>(publisher.elections_won()), self);
-  text.begin("quorate_sick_leaders_total", MetricKind::kCounter,
-             "Handovers of sick leaders, by member and symptom.");
-  for (const auto& [key, count] : publisher.sick_leaders()) {
+  text.begin("quorate_slow_leader_handovers_total", MetricKind::kCounter,
+             "Handovers of slow leaders, by member and symptom.");
+  for (const auto& [key, count] : publisher.slow_leaders()) {
     text.add(static_cast<double>(count), self + "," +
                                              label("member", std::to_string(key.first.value())) +
                                              "," + label("symptom", describe(key.second)));

@@ -427,7 +427,7 @@ TEST(Input, TheNumbersOfSpeedTestsAndHandoversAreLimited) {
     EXPECT_THAT(refusal_of(member, 1, SpeedTest{wrong}), HasSubstr("bytes"));
     EXPECT_THAT(refusal_of(member, 1, SpeedTestPassed{wrong}), HasSubstr("bytes"));
   }
-  EXPECT_THAT(refusal_of(member, 1, SickLeader{.handovers = kHuge}), HasSubstr("handovers"));
+  EXPECT_THAT(refusal_of(member, 1, SlowLeader{.handovers = kHuge}), HasSubstr("handovers"));
   Raft raft = member.raft();
   Output output;
   EXPECT_FALSE(raft.step(member.now(), ForwardingDelayed{n(2), kTooLong}, output).has_value());

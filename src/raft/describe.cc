@@ -33,7 +33,7 @@ const char* describe(StateChange what) {
       return "became leader";
     case StateChange::kSteppedDownNoQuorum:
       return "stepped down: heard no majority";
-    case StateChange::kSteppedDownSick:
+    case StateChange::kSteppedDownSlow:
       return "stepped down: the others are faster";
     case StateChange::kSteppedDownRemoved:
       return "stepped down: no voter any more";
@@ -47,8 +47,8 @@ const char* describe(StateChange what) {
       return "fell asleep";
     case StateChange::kWokeUp:
       return "woke up";
-    case StateChange::kLeaderWasSick:
-      return "the leader was sick";
+    case StateChange::kLeaderWasSlow:
+      return "the leader was slow";
     case StateChange::kSlowLeaderStays:
       return "a slow leader stays";
   }

@@ -50,9 +50,9 @@ template <>
 constexpr TermRule kTermRule<PreVote>{LowerTermAction::kHandle, HigherTermAction::kHandle};
 template <>
 constexpr TermRule kTermRule<Removed>{LowerTermAction::kHandle, HigherTermAction::kHandle};
-// The notice of a sick leader often arrives after the next election has begun.
+// The notice of a slow leader often arrives after the next election has begun.
 template <>
-constexpr TermRule kTermRule<SickLeader>{LowerTermAction::kHandle, HigherTermAction::kAdoptTerm};
+constexpr TermRule kTermRule<SlowLeader>{LowerTermAction::kHandle, HigherTermAction::kAdoptTerm};
 // A member grants a PreVote without adopting its term, so the answer may have a lower term.
 template <>
 constexpr TermRule kTermRule<PreVoteAnswer>{LowerTermAction::kHandle, HigherTermAction::kAdoptTerm};
@@ -216,7 +216,7 @@ struct CallHandler {
   }
 
   // Notices.
-  void operator()(auto& /*role*/, const SickLeader& m) const { on_sick_leader(context, m); }
+  void operator()(auto& /*role*/, const SlowLeader& m) const { on_slow_leader(context, m); }
   void operator()(auto& /*role*/, const Wake& /*m*/) const {}  // dispatch() has woken the member
   void operator()(auto& /*role*/, const Removed& m) const { on_removed(context, m); }
 };

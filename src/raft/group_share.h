@@ -39,7 +39,7 @@ class GroupShare {
   [[nodiscard]] MemoryUse memory_use() const;
   // Applies Options::max_uncommitted_bytes to the node, on which `groups` leaders have `bytes` of
   // uncommitted entries. Beyond this limit, a leader accepts commands only up to an equal part.
-  // These bytes also explain the delays of a leader (sick_leader.h).
+  // These bytes also explain the delays of a leader (slow_leader.h).
   void limit_uncommitted(std::uint64_t bytes, std::uint64_t groups);
   // Lowers Options::max_apply_bytes.
   void limit_batches(std::uint64_t bytes);

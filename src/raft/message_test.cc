@@ -33,7 +33,7 @@ TEST(Message, EachTypeIsARequestAnAnswerOrANotice) {
                                             "heartbeat", "install-snapshot", "read-index"};
   const std::set<std::string_view> notices{"timeout-now",     "quiesce",           "wake",
                                            "removed",         "speed-test",        "test-write",
-                                           "test-write-done", "speed-test-passed", "sick-leader"};
+                                           "test-write-done", "speed-test-passed", "slow-leader"};
   for (const MessageBody& body : one_of_each()) {
     const MessageClass expected = requests.contains(message_name(body))  ? MessageClass::kRequest
                                   : notices.contains(message_name(body)) ? MessageClass::kNotice

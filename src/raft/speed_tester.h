@@ -1,5 +1,5 @@
 // The followers' side of a speed test, which shows a leader how fast the group could commit without
-// it (sick_leader.h).
+// it (slow_leader.h).
 //
 // The tester sends padding to the other voters, one test write after another. A write is complete
 // when the tester and a majority that excludes the leader have synced their disks. So the test

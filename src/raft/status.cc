@@ -123,8 +123,8 @@ Status Raft::status() const {
   status.configuration = core.configuration();
   status.pending_writes = core.persistence.outstanding();
   status.transferring = core.is_transferring();
-  if (core.sick_leader != nullptr) {
-    status.sick_leader = *core.sick_leader;
+  if (core.slow_leader != nullptr) {
+    status.slow_leader = *core.slow_leader;
   }
   if (const Leader* leader = core.leader()) {
     for (const Progress& peer : leader->peers) {

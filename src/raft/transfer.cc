@@ -61,7 +61,7 @@ void transfer_leadership(Core& core, const TransferLeadership& request, Output& 
 
 // Sends TimeoutNow to the target as soon as the target has all entries. The message is sent only
 // once: if it is lost, the transfer ends at its deadline. A leader whose disk hangs cannot vote, so
-// it leaves the decision to a speed test (sick_leader.h).
+// it leaves the decision to a speed test (slow_leader.h).
 void drive_transfer(Core& core, Leader& leader, Output& output) {
   if (core.transfer->sent) {
     return;

@@ -288,7 +288,7 @@ struct CheckBody {
   }
   Result<void> operator()(const SpeedTest& m) const { return check_test_bytes(m.bytes); }
   Result<void> operator()(const SpeedTestPassed& m) const { return check_test_bytes(m.bytes); }
-  Result<void> operator()(const SickLeader& m) const {
+  Result<void> operator()(const SlowLeader& m) const {
     if (m.handovers >= kEndOfCounts) {
       return wrong(message, "handovers: " + number(m.handovers) + " is out of range");
     }

@@ -94,7 +94,7 @@ TEST(Codec, TypeNumbersNeverChange) {
                                                "test-write",
                                                "test-write-done",
                                                "speed-test-passed",
-                                               "sick-leader"}));
+                                               "slow-leader"}));
 }
 
 TEST(Codec, EveryMessageIsDecodedAsItWasEncoded) {

@@ -148,7 +148,7 @@ inline constexpr std::uint8_t kTypeNumber<TestWriteDone> = 23;
 template <>
 inline constexpr std::uint8_t kTypeNumber<SpeedTestPassed> = 24;
 template <>
-inline constexpr std::uint8_t kTypeNumber<SickLeader> = 25;
+inline constexpr std::uint8_t kTypeNumber<SlowLeader> = 25;
 
 void layout(auto& io, Is<PreVote> auto& v) {
   io("candidate_term", v.candidate_term);
@@ -226,7 +226,7 @@ void layout(auto& io, Is<SpeedTestPassed> auto& v) {
   io("slowest", v.slowest);
   io("round_trip", v.round_trip);
 }
-void layout(auto& io, Is<SickLeader> auto& v) {
+void layout(auto& io, Is<SlowLeader> auto& v) {
   io("symptom", v.symptom);
   io("delay", v.delay);
   io("test_write", v.test_write);

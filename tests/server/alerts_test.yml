@@ -586,25 +586,25 @@ tests:
     alert_rule_test:
       - {alertname: QuorateSlowRequests, eval_time: 20m, exp_alerts: []}
 
-  - name: QuorateSickLeader fires once for a handover that all members have counted
+  - name: QuorateSlowLeader fires once for a handover that all members have counted
     interval: 1m
     input_series:
-      - {series: 'quorate_sick_leaders_total{job="quorate", instance="a", member="7f", symptom="cpu"}', values: '0 0 1x80'}
-      - {series: 'quorate_sick_leaders_total{job="quorate", instance="b", member="7f", symptom="cpu"}', values: '0 0 1x80'}
+      - {series: 'quorate_slow_leader_handovers_total{job="quorate", instance="a", member="7f", symptom="cpu"}', values: '0 0 1x80'}
+      - {series: 'quorate_slow_leader_handovers_total{job="quorate", instance="b", member="7f", symptom="cpu"}', values: '0 0 1x80'}
     alert_rule_test:
-      - alertname: QuorateSickLeader
+      - alertname: QuorateSlowLeader
         eval_time: 5m
         exp_alerts:
           - exp_labels: {severity: warning, job: quorate, member: 7f, symptom: cpu}
             exp_annotations:
               summary: The member 7f was too slow to lead (cpu).
-              runbook: docs/server/monitoring.md#quoratesickleader
-  - name: QuorateSickLeader does not fire an hour after a handover
+              runbook: docs/server/monitoring.md#quorateslowleader
+  - name: QuorateSlowLeader does not fire an hour after a handover
     interval: 1m
     input_series:
-      - {series: 'quorate_sick_leaders_total{job="quorate", instance="a", member="7f", symptom="cpu"}', values: '0 0 1x80'}
+      - {series: 'quorate_slow_leader_handovers_total{job="quorate", instance="a", member="7f", symptom="cpu"}', values: '0 0 1x80'}
     alert_rule_test:
-      - {alertname: QuorateSickLeader, eval_time: 70m, exp_alerts: []}
+      - {alertname: QuorateSlowLeader, eval_time: 70m, exp_alerts: []}
 
   - name: QuorateSlowDisk fires if 2% of the syncs are slow
     interval: 1m

@@ -1,7 +1,7 @@
 """Makes one of three real members sick, and measures the writes at a healthy member, with Quorate and with etcd.
 
 The table for docs/server/performance.md is printed, and written to build/sick_members.md. The test checks no time, but
-that Quorate replaces a sick leader, keeps its leader if a follower is sick, and then accepts all writes.
+that Quorate replaces a slow leader, keeps its leader if a follower is sick, and then accepts all writes.
 It needs network namespaces, so run it as root or under `unshare --map-root-user`.
 """
 
@@ -122,7 +122,7 @@ def describe(times, has_new_leader):
 
 @pytest.fixture(scope="module")
 def rows():
-    lines = ["| sick member | fault | Quorate | etcd |", "|---|---|---|---|"]
+    lines = ["| slow member | fault | Quorate | etcd |", "|---|---|---|---|"]
     yield lines
     table = "\n".join(lines) + "\n"
     print(f"\n{table}")

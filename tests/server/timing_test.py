@@ -60,11 +60,11 @@ def test_a_user_renews_a_lease_while_all_disks_hang(cluster, names):
 def test_a_leader_with_a_slow_disk_hands_over_and_all_members_say_why(cluster):
     members = cluster.start_new("abc")
     leader = cluster.leader()
-    series = f'quorate_sick_leaders_total{{member="{cluster.id_of(leader)}",symptom="disk"}}'
+    series = f'quorate_slow_leader_handovers_total{{member="{cluster.id_of(leader)}",symptom="disk"}}'
     with slow_disks([leader]):
         until(lambda: leader.put("key", "value") and not leader.is_leader(), "the leader hands over")
         for member in members:
-            member.wait_for_log("a sick leader hands over")
+            member.wait_for_log("a slow leader hands over")
             assert "check the disk of that member" in member.log()
             assert member.metric(series) == 1
         assert cluster.leader() is not leader

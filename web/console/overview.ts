@@ -271,7 +271,7 @@ function describeReason(reason: string | undefined, previous: string): string {
     ),
     MOVED: say(`An operator moved the leadership from ${previous}.`, `运维人员从 ${previous} 转移了领导权。`),
     NO_QUORUM: say(`No majority answered ${previous}.`, `${previous} 没有得到多数成员的响应。`),
-    SICK: say(
+    SLOW: say(
       `The disk, network or CPU of ${previous} was too slow.`,
       `${previous} 的磁盘、网络或 CPU 太慢。`,
     ),

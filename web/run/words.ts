@@ -664,7 +664,7 @@ function describeRareMessage(event: RunEvent): Sentence | undefined {
         `${from} reports to ${me} that the others have passed the speed test.`,
         `${from} 向 ${me} 报告其他节点通过了测速。`,
       );
-    case "sick-leader":
+    case "slow-leader":
       return sentence(
         1,
         "transfer",

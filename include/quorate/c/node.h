@@ -157,7 +157,7 @@ typedef enum quorate_event_kind QUORATE_C_ENUM {
   QUORATE_EVENT_MEMBERS = 18,            // the members of the group have changed
   QUORATE_EVENT_QUIESCENT = 19,          // the group is idle, and sends no heartbeats
   QUORATE_EVENT_AWAKE = 20,              // the group is no longer quiescent
-  QUORATE_EVENT_SICK_LEADER = 21,        // `node` has handed over, because the others are faster
+  QUORATE_EVENT_SLOW_LEADER = 21,        // `node` has handed over, because the others are faster
   QUORATE_EVENT_STALLED = 22,            // the state machine hangs, or is too slow
   QUORATE_EVENT_CAUGHT_UP = 23           // the state machine keeps up again
 } quorate_event_kind;

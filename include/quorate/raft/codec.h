@@ -32,7 +32,7 @@
 //     22 test-write           id padding (size, bytes)
 //     23 test-write-done      id padding
 //     24 speed-test-passed    bytes slowest round_trip
-//     25 sick-leader          symptom (one byte) delay test_write handovers follower
+//     25 slow-leader          symptom (one byte) delay test_write handovers follower
 //
 //     entry = kind term index size payload checksum
 //

@@ -346,7 +346,7 @@ struct SpeedTestPassed {
   friend bool operator==(const SpeedTestPassed&, const SpeedTestPassed&) = default;
 };
 
-// What the commands of a sick leader have waited for.
+// What the commands of a slow leader have waited for.
 enum class Symptom : std::uint8_t {
   kSlowDisk,         // the leader's own disk
   kSlowReplication,  // the acknowledgements of the followers
@@ -357,8 +357,8 @@ enum class Symptom : std::uint8_t {
 QUORATE_API const char* describe(Symptom symptom);
 
 // Notifies the members that the leader steps down, because the others are faster without it.
-struct SickLeader {
-  static constexpr std::string_view kName = "sick-leader";
+struct SlowLeader {
+  static constexpr std::string_view kName = "slow-leader";
   static constexpr MessageClass kClass = MessageClass::kNotice;
   Symptom symptom = Symptom::kSlowDisk;
   Duration delay{0};       // how long commands have waited
@@ -374,7 +374,7 @@ struct SickLeader {
     show("handovers", handovers);
     show("follower", follower);
   }
-  friend bool operator==(const SickLeader&, const SickLeader&) = default;
+  friend bool operator==(const SlowLeader&, const SlowLeader&) = default;
 };
 
 // The content of a message.
@@ -383,7 +383,7 @@ using MessageBody =
                  AppendRejected, Heartbeat, HeartbeatAnswer, InstallSnapshot, SnapshotAccepted,
                  StaleTerm, TryLater, TimeoutNow, ReadIndex, ReadIndexAnswer, ReadIndexRefused,
                  Quiesce, Wake, Removed, SpeedTest, TestWrite, TestWriteDone, SpeedTestPassed,
-                 SickLeader>;
+                 SlowLeader>;
 
 // A message between two members.
 struct Message {

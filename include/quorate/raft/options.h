@@ -34,14 +34,14 @@ struct QUORATE_API Options {
   // the peer's last answer time if that is longer. Snapshots may take `snapshot_timeout`.
   Duration resend_timeout = std::chrono::milliseconds{250};
   Duration snapshot_timeout = std::chrono::seconds{60};
-  // A sick leader hands over if its commands were delayed for this time, and a speed test shows
+  // A slow leader hands over if its commands were delayed for this time, and a speed test shows
   // that the others commit much faster without it. The cause may be its disk, its links or its CPU.
   // A member also does not campaign while a write to its disk takes longer than this time, or than
   // four times its slowest recent write, up to eight seconds.
   Duration persist_timeout = std::chrono::seconds{1};
-  // If this is false, a sick leader hands over only if it commits nothing at all.
+  // If this is false, a slow leader hands over only if it commits nothing at all.
   bool slow_leader_handover = true;
-  // After the handover of a sick leader, a node ignores priorities for this time, which doubles
+  // After the handover of a slow leader, a node ignores priorities for this time, which doubles
   // with each further handover of a slow leader. From the fourth on, a slow leader waits as long,
   // too. A handover that did not help counts as the fourth. Blocked leaders don't count.
   Duration handover_backoff = std::chrono::seconds{75};

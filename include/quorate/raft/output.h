@@ -98,14 +98,14 @@ enum class StateChange : std::uint8_t {
   kBecameCandidate,      // starts an election
   kBecameLeader,         // won an election
   kSteppedDownNoQuorum,  // a majority did not answer (Options::check_quorum)
-  kSteppedDownSick,      // the others are faster without this leader (Status::sick_leader)
+  kSteppedDownSlow,      // the others are faster without this leader (Status::slow_leader)
   kSteppedDownRemoved,   // the committed configuration does not have the leader as a voter
   kTruncated,            // uncommitted entries were replaced
   kSnapshotInstalled,    // a snapshot from the leader replaced the log
   kRemoved,              // this member is no longer in the group, and may be deleted
   kBecameQuiescent,      // the group is idle (Options::quiesce_after)
   kWokeUp,               // the group is no longer quiescent
-  kLeaderWasSick,        // another member has stepped down as sick (Status::sick_leader)
+  kLeaderWasSlow,        // another member has stepped down as slow (Status::slow_leader)
   kSlowLeaderStays,      // this leader is slow, but waits for the end of Options::handover_backoff
 };
 QUORATE_API const char* describe(StateChange what);

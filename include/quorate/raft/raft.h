@@ -104,7 +104,7 @@ class QUORATE_API Raft {
   [[nodiscard]] Index configuration_index() const;
 
   // Internal, for searches of the state space: adds everything to `into` that determines the
-  // behaviour of this member, except its random generator and its measurements of a sick leader.
+  // behaviour of this member, except its random generator and its measurements of a slow leader.
   // Requires: the search spans less time than half of Options::persist_timeout.
   void fingerprint(Fingerprint& into, Instant now) const;
   // Returns the status as text of several lines.

@@ -59,11 +59,11 @@ struct PeerStatus {
   std::optional<Index> applied = Index{};  // see Raft::set_applied_by()
 };
 
-// The last leader that has stepped down because it was sick.
-struct SickLeaderRecord {
+// The last leader that has stepped down because it was slow.
+struct SlowLeaderRecord {
   NodeId leader;
   Term term;
-  SickLeader notice;
+  SlowLeader notice;
   Instant at;                  // when this member has learned of it
   Instant backoff_until = {};  // see Options::handover_backoff
 };
@@ -77,7 +77,7 @@ struct Status {
   std::size_t pending_writes = 0;  // writes that are not durable yet
   std::uint64_t uncommitted_bytes = 0;
   bool transferring = false;
-  std::optional<SickLeaderRecord> sick_leader;
+  std::optional<SlowLeaderRecord> slow_leader;
 };
 
 // Returns, for example, `n1 leader t4 log=3..9 commit=7 applied=7`.

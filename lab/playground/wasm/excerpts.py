@@ -18,7 +18,7 @@ PLACES = {
     "term received stale-term": ("dispatch.cc", "dispatch", "must_handle_higher_term("),
     "term sends stale-term": ("dispatch.cc", "must_handle_lower_term", "StaleTerm{"),
     "checkQuorum": ("replicate.cc", "check_quorum", "step_down("),
-    "checkQuorum happened stepped down: the others are faster": ("sick_leader.cc", "continue_handover", "step_down("),
+    "checkQuorum happened stepped down: the others are faster": ("slow_leader.cc", "continue_handover", "step_down("),
     "heartbeat": ("roles.cc", "heard_from_leader", "election.restart("),
     "heartbeat event tick": ("replicate.cc", "send_heartbeat", "Heartbeat{"),
     "heartbeat received heartbeat-answer": ("replicate.cc", "on_heartbeat_answer", "note_answer("),

@@ -27,7 +27,7 @@ class ClusterObserver final : public RuntimeObserver {
       : setup_(setup), world_(world), counts_(counts) {
     for (const char* name :
          {"election", "snapshot installed", "quiescent group", "repaired log", "refused request",
-          "rejected command", "unknown outcome", "sick leader"}) {
+          "rejected command", "unknown outcome", "slow leader"}) {
       counts_[name] = 0;
     }
   }
@@ -48,7 +48,7 @@ class ClusterObserver final : public RuntimeObserver {
       bug("a member has needed a snapshot, although the log has room: " + describe(at));
     }
     counts_["snapshot installed"] += what == StateChange::kSnapshotInstalled ? 1 : 0;
-    counts_["sick leader"] += what == StateChange::kSteppedDownSick ? 1 : 0;
+    counts_["slow leader"] += what == StateChange::kSteppedDownSlow ? 1 : 0;
     counts_["quiescent group"] += what == StateChange::kBecameQuiescent ? 1 : 0;
   }
   void note(const std::string& text) override {

@@ -156,7 +156,7 @@ TEST(Cluster, UnderFaultsCommandsInSessionsTakeEffectOnce) {
 }
 
 // Simulates some seeds with one feature of ClusterSetup.
-Counts run_seeds_with(bool ClusterSetup::* feature, std::uint64_t seeds = 12) {
+Counts run_seeds_with(bool ClusterSetup::*feature, std::uint64_t seeds = 12) {
   return run_seeds(seeds, [feature](std::uint64_t seed) {
     ClusterSetup setup = setup_of(seed);
     setup.through_leader = seed % 2 == 0;
@@ -281,7 +281,7 @@ TEST(Cluster, ALeaderThatStaysAlthoughItHearsNoMajorityIsFound) {
   for (std::uint64_t seed = 1; seed <= 100 && wrong.empty(); ++seed) {
     ClusterSetup setup = setup_with_long_faults(seed);
     setup.core.check_quorum = false;
-    setup.core.persist_timeout = std::chrono::hours{1};  // or it would hand over as a sick leader
+    setup.core.persist_timeout = std::chrono::hours{1};  // or it would hand over as a slow leader
     wrong = run_cluster(setup).wrong;
   }
   EXPECT_NE(wrong.find("although a majority is healthy"), std::string::npos) << wrong;

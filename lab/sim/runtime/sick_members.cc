@@ -66,7 +66,7 @@ void SickMembers::check(const SickPhase& phase) {
   client_ =
       phase.victim == Victim::kFollower && has_one_follower ? cluster_.leader() : followers.front();
   const Duration usual = measure_latency();
-  const std::size_t handovers = report_.counts["sick leader"];
+  const std::size_t handovers = report_.counts["slow leader"];
   phase_ = phase;
   for (Machine* machine : cluster_.machines) {
     const Machine* victim =
@@ -88,7 +88,7 @@ void SickMembers::check(const SickPhase& phase) {
                    (latency == Duration::max() ? "fail" : "take " + sim::to_text(latency)));
     }
   }
-  check_elections(report_.counts["sick leader"] - handovers);
+  check_elections(report_.counts["slow leader"] - handovers);
   for (Machine* machine : cluster_.machines) {
     machine->set_sickness(Sickness::kNone);
   }

@@ -44,7 +44,7 @@ class SickMembers {
     std::function<bool()> has_only_copy;
   };
 
-  // Reads the counts `election` and `sick leader` in `report`, and records violations there.
+  // Reads the counts `election` and `slow leader` in `report`, and records violations there.
   SickMembers(World& world, Cluster cluster, RunReport& report)
       : world_(world), cluster_(std::move(cluster)), report_(report) {}
 

@@ -38,32 +38,32 @@ class EachSickness : public ::testing::TestWithParam<Sickness> {
       const RunReport report =
           run_sick({GetParam(), Victim::kLeader, time_to_hand_over(GetParam())}, seed, change);
       EXPECT_EQ(report.wrong, "") << "seed " << seed;
-      handovers += report.counts.at("sick leader");
+      handovers += report.counts.at("slow leader");
     }
     // A leader that loses packets may also be replaced in an ordinary election.
     EXPECT_TRUE(handovers >= 3 || GetParam() == Sickness::kLosesPackets) << handovers;
   }
 };
 
-TEST_P(EachSickness, ASickLeaderOfThreeHandsOver) { expect_handover({}); }
+TEST_P(EachSickness, ASlowLeaderOfThreeHandsOver) { expect_handover({}); }
 
-TEST_P(EachSickness, ASickLeaderOfFiveHandsOver) {
+TEST_P(EachSickness, ASlowLeaderOfFiveHandsOver) {
   expect_handover([](ClusterSetup& setup) { setup.nodes = 5; });
 }
 
-TEST_P(EachSickness, ASickLeaderWithLeaseReadsHandsOver) {
+TEST_P(EachSickness, ASlowLeaderWithLeaseReadsHandsOver) {
   expect_handover([](ClusterSetup& setup) { setup.core.lease_reads = true; });
 }
 
-TEST_P(EachSickness, ASickLeaderWithAWitnessHandsOver) {
+TEST_P(EachSickness, ASlowLeaderWithAWitnessHandsOver) {
   expect_handover([](ClusterSetup& setup) { setup.witness = true; });
 }
 
-TEST_P(EachSickness, ASickLeaderWithTheHighestPriorityHandsOverAndStaysAway) {
+TEST_P(EachSickness, ASlowLeaderWithTheHighestPriorityHandsOverAndStaysAway) {
   expect_handover([](ClusterSetup& setup) { setup.priorities = true; });
 }
 
-TEST_P(EachSickness, ASickLeaderWithTheTimeoutsOfTheLibraryHandsOver) {
+TEST_P(EachSickness, ASlowLeaderWithTheTimeoutsOfTheLibraryHandsOver) {
   expect_handover([](ClusterSetup& setup) { setup.core = core_options(); });
 }
 
@@ -83,7 +83,7 @@ INSTANTIATE_TEST_SUITE_P(SickMembers, EachSickness, ::testing::ValuesIn(kSicknes
 TEST(SickMembers, HandoversBecomeRareIfTheSicknessFollowsTheRole) {
   const RunReport report = run_sick({Sickness::kStarved, Victim::kEveryLeader, 11min}, 1);
   EXPECT_EQ(report.wrong, "");
-  EXPECT_EQ(report.counts.at("sick leader"), 2U) << "one at once, and one after ten minutes";
+  EXPECT_EQ(report.counts.at("slow leader"), 2U) << "one at once, and one after ten minutes";
 }
 
 // Also proves that the check of the pace can fail.

@@ -180,7 +180,7 @@ std::string reason_text(LeaderChange::Reason reason, const std::string& previous
       return fmt::format("An operator moved the leadership from {}.", previous);
     case LeaderChange::NO_QUORUM:
       return fmt::format("No majority answered {}.", previous);
-    case LeaderChange::SICK:
+    case LeaderChange::SLOW:
       return fmt::format("The disk, network or CPU of {} was too slow.", previous);
     case LeaderChange::REMOVED:
       return fmt::format("An operator removed {}.", previous);

@@ -8,7 +8,7 @@
 #include <variant>
 
 #include "base/assert.h"
-#include "raft/sick_leader.h"
+#include "raft/slow_leader.h"
 #include "wire/decoder.h"
 #include "wire/encoder.h"
 
@@ -345,7 +345,7 @@ void CommandRouter::on_forwarded_commands(NodeId from, ForwardedCommands& messag
   groups_.schedule(*groups_.find(group));
 }
 
-// If the commands have arrived, only the response is late, and their sender may be the sick member.
+// If the commands have arrived, only the response is late, and their sender may be the slow member.
 // A member begins its numbers at random after each start, so only nearby numbers are comparable.
 void CommandRouter::on_delayed_commands(NodeId from, const DelayedCommands& message) {
   const auto last = last_received_.find(from);

@@ -166,9 +166,9 @@ LeaderDuties::Request LeaderDuties::prefer_better_leader(const Raft& raft, Insta
     handover_->next = now + kFirstHandoverPause;
     return std::nullopt;
   }
-  // The member with the highest priority may be the sick one, and may still be sick.
-  if (const auto sick = raft.status().sick_leader; sick && now < sick->backoff_until) {
-    handover_->next = sick->backoff_until;
+  // The member with the highest priority may be the slow one, and may still be slow.
+  if (const auto slow = raft.status().slow_leader; slow && now < slow->backoff_until) {
+    handover_->next = slow->backoff_until;
     return std::nullopt;
   }
   const Members members = Members::of(raft.configuration());

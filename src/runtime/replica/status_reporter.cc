@@ -83,29 +83,29 @@ void StatusReporter::report_stall_change(RuntimeObserver& observer, GroupId grou
                {index, {"advice", advice}});
 }
 
-void StatusReporter::report_if_sick_leader(RuntimeObserver& observer, GroupId group,
+void StatusReporter::report_if_slow_leader(RuntimeObserver& observer, GroupId group,
                                            const Raft& raft, StateChange what) {
-  if (what == StateChange::kSteppedDownSick || what == StateChange::kLeaderWasSick) {
-    const SickLeaderRecord sick = raft.status().sick_leader.value();
-    observer.on_sick_leader(group, sick);
-    RuntimeEvent::Fields fields{{"member", sick.leader},
-                                {"symptom", describe(sick.notice.symptom)},
-                                {"delay", sick.notice.delay},
-                                {"delay-without-it", sick.notice.test_write},
-                                {"advice", advice_for(sick.notice.symptom)}};
-    if (sick.notice.follower != kNoNode) {
-      fields.insert(fields.begin() + 1, {"follower", sick.notice.follower});
+  if (what == StateChange::kSteppedDownSlow || what == StateChange::kLeaderWasSlow) {
+    const SlowLeaderRecord slow = raft.status().slow_leader.value();
+    observer.on_slow_leader(group, slow);
+    RuntimeEvent::Fields fields{{"member", slow.leader},
+                                {"symptom", describe(slow.notice.symptom)},
+                                {"delay", slow.notice.delay},
+                                {"delay-without-it", slow.notice.test_write},
+                                {"advice", advice_for(slow.notice.symptom)}};
+    if (slow.notice.follower != kNoNode) {
+      fields.insert(fields.begin() + 1, {"follower", slow.notice.follower});
     }
-    report_event(&observer, NodeEvent::Kind::kSickLeader, group,
-                 "a sick leader hands over, because the other members commit faster without it",
-                 std::move(fields), sick.leader);
+    report_event(&observer, NodeEvent::Kind::kSlowLeader, group,
+                 "a slow leader hands over, because the other members commit faster without it",
+                 std::move(fields), slow.leader);
   } else if (what == StateChange::kSlowLeaderStays) {
-    const SickLeaderRecord sick = raft.status().sick_leader.value();
+    const SlowLeaderRecord slow = raft.status().slow_leader.value();
     log_note(&observer, group,
              "this leader is slow, but stays for a while, because recent handovers have not helped "
              "for long",
-             {{"previous-leader", sick.leader},
-              {"backoff", sick.backoff_until - sick.at},
+             {{"previous-leader", slow.leader},
+              {"backoff", slow.backoff_until - slow.at},
               {"advice",
                "check whether a leader needs more CPU time or bandwidth than it gets; if only this "
                "member is slow, transfer the leadership"}});

@@ -1,4 +1,4 @@
-// Tests what the users of the library see of a sick leader: events, metrics, priorities and many
+// Tests what the users of the library see of a slow leader: events, metrics, priorities and many
 // groups. lab/sim/runtime/sick_members_test.cc checks the pace under each sickness.
 #include <gmock/gmock.h>
 
@@ -8,7 +8,7 @@
 namespace quorate::simenv {
 namespace {
 
-class SickLeaders : public ::testing::Test {
+class SlowLeaders : public ::testing::Test {
  protected:
   // Starts three nodes with this many groups. Node 1 has the highest priority, and leads them all.
   void start(std::uint64_t groups = 1) {
@@ -52,13 +52,13 @@ class SickLeaders : public ::testing::Test {
     if (event.kind == NodeEvent::Kind::kLeaderReady) {
       leaders_[event.group] = id;
       ++elections_;
-    } else if (event.kind == NodeEvent::Kind::kSickLeader) {
+    } else if (event.kind == NodeEvent::Kind::kSlowLeader) {
       sick_events_[id].push_back(event);
     }
   }
 };
 
-TEST_F(SickLeaders, EachNodeNamesTheMemberAndTheEvidence) {
+TEST_F(SlowLeaders, EachNodeNamesTheMemberAndTheEvidence) {
   start();
   machine(kPreferred).set_sickness(Sickness::kSlowDisk);
   write_for(3s);
@@ -74,7 +74,7 @@ TEST_F(SickLeaders, EachNodeNamesTheMemberAndTheEvidence) {
   }
 }
 
-TEST_F(SickLeaders, APriorityBringsTheLeadershipBackMoreAndMoreRarely) {
+TEST_F(SlowLeaders, APriorityBringsTheLeadershipBackMoreAndMoreRarely) {
   start();
   machine(kPreferred).set_sickness(Sickness::kSlowDisk);
   write_for(70s, NodeId{2}, 200ms);
@@ -87,8 +87,8 @@ TEST_F(SickLeaders, APriorityBringsTheLeadershipBackMoreAndMoreRarely) {
   EXPECT_EQ(led_by(kPreferred), 1U);
 }
 
-// Each pause causes an ordinary election, so the backoff of sick leaders never begins.
-TEST_F(SickLeaders, APriorityDoesNotKeepPullingTheLeadershipToAMemberThatLosesIt) {
+// Each pause causes an ordinary election, so the backoff of slow leaders never begins.
+TEST_F(SlowLeaders, APriorityDoesNotKeepPullingTheLeadershipToAMemberThatLosesIt) {
   start();
   const auto pause_whenever_it_leads = [this](Duration length) {
     for (const Instant end = cluster_->world.now() + length; cluster_->world.now() < end;) {
@@ -107,7 +107,7 @@ TEST_F(SickLeaders, APriorityDoesNotKeepPullingTheLeadershipToAMemberThatLosesIt
   EXPECT_EQ(led_by(kPreferred), 1U);
 }
 
-TEST_F(SickLeaders, DistanceAloneDoesNotOverruleAPriority) {
+TEST_F(SlowLeaders, DistanceAloneDoesNotOverruleAPriority) {
   start();
   Network& network = cluster_->world.network();
   for (const NodeId other : {NodeId{2}, NodeId{3}}) {
@@ -119,7 +119,7 @@ TEST_F(SickLeaders, DistanceAloneDoesNotOverruleAPriority) {
   EXPECT_EQ(elections_, 0U);
 }
 
-TEST_F(SickLeaders, EachHangingDiskIsReplacedAsFastAsTheFirst) {
+TEST_F(SlowLeaders, EachHangingDiskIsReplacedAsFastAsTheFirst) {
   start();
   for (int i = 0; i < 8; ++i) {
     const NodeId leader = leaders_[kFirstGroup];
@@ -131,7 +131,7 @@ TEST_F(SickLeaders, EachHangingDiskIsReplacedAsFastAsTheFirst) {
   }
 }
 
-TEST_F(SickLeaders, AnIdleGroupWritesNothing) {
+TEST_F(SlowLeaders, AnIdleGroupWritesNothing) {
   start();
   cluster_->world.run_for(5s);
   machine(kPreferred).set_sickness(Sickness::kStarved);
@@ -142,7 +142,7 @@ TEST_F(SickLeaders, AnIdleGroupWritesNothing) {
 }
 
 // Tests for all groups at once would need more than this link carries, and would fail.
-TEST_F(SickLeaders, ManyGroupsMoveWithinSecondsAndShareTheirTests) {
+TEST_F(SlowLeaders, ManyGroupsMoveWithinSecondsAndShareTheirTests) {
   start(300);
   Network& network = cluster_->world.network();
   network.link(machine(NodeId{2}), machine(NodeId{3})).bytes_per_us = 5;

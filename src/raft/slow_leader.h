@@ -1,4 +1,4 @@
-// The rule by which a sick leader hands over (ADR 46):
+// The rule by which a slow leader hands over (ADR 46):
 //
 // 1. The leader adds up the delays of its commands.
 // 2. If they persist, it requests a speed test, in which a follower writes as much data to a
@@ -35,7 +35,7 @@ struct Delay {
 };
 
 // The recent delays that one member has observed: the leader itself, or a follower that forwards
-// commands. They are kept apart, because a sick follower observes delays, too.
+// commands. They are kept apart, because a slow follower observes delays, too.
 struct ObservedDelays {
   NodeId observer;
   Symptom symptom = Symptom::kSlowReplication;
@@ -52,10 +52,10 @@ struct ObservedDelays {
 };
 
 // A handover that has begun. The leader accepts no commands, so that the successor can catch up.
-struct SickHandover {
+struct SlowHandover {
   NodeId successor;
   Instant deadline;
-  SickLeader notice;
+  SlowLeader notice;
 };
 
 // What a leader knows about its own speed. It measures one sample after another. A sample consists
@@ -85,7 +85,7 @@ struct LeaderHealth {
   Instant progress_at;  // when `completed` last grew
   Symptom waits_for = Symptom::kSlowReplication;  // what the sample lacked at the last check
   std::vector<ObservedDelays> delays;             // empty while the leader is healthy
-  std::optional<SickHandover> handover;
+  std::optional<SlowHandover> handover;
   bool has_reported_backoff = false;  // StateChange::kSlowLeaderStays occurs once in a term
 };
 
@@ -96,8 +96,8 @@ void check_health(Core& core, Leader& leader, Output& output);
 void on_forwarding_delay(Core& core, Leader& leader, NodeId follower, Delay delay, Output& output);
 void on_speed_test_passed(const MessageContext& context, Leader& leader,
                           const SpeedTestPassed& result);
-void on_sick_leader(const MessageContext& context, const SickLeader& notice);
-// Returns by how much a leader that steps down postpones its next campaign. A sick member often has
+void on_slow_leader(const MessageContext& context, const SlowLeader& notice);
+// Returns by how much a leader that steps down postpones its next campaign. A slow member often has
 // the longest log, and would otherwise win again.
 [[nodiscard]] Duration head_start_of_others(const Core& core, const Leader& leader);
 

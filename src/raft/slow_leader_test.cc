@@ -1,4 +1,4 @@
-// The rule by which a sick leader hands over, and the speed test of its followers. Whole clusters
+// The rule by which a slow leader hands over, and the speed test of its followers. Whole clusters
 // with sick members are simulated in lab/sim/runtime/sick_members_test.cc.
 #include <functional>
 
@@ -59,19 +59,19 @@ bool hands_over(Member& member, const SpeedTestPassed& result = kFastResult) {
 
 // ---- A leader that commits nothing
 
-TEST(SickLeader, WithAHangingDiskHandsOverAfterAPassedTest) {
+TEST(SlowLeader, WithAHangingDiskHandsOverAfterAPassedTest) {
   Member member = with_hanging_disk();
   EXPECT_EQ(member.sent<SpeedTest>(2).size(), 1U);
   EXPECT_EQ(member.sent<SpeedTest>(3).size(), 1U);
   ASSERT_TRUE(hands_over(member));
   EXPECT_EQ(member.sent<TimeoutNow>(2).size(), 1U);
-  const SickLeader notice = member.sent<SickLeader>(3).at(0);
+  const SlowLeader notice = member.sent<SlowLeader>(3).at(0);
   EXPECT_EQ(notice.symptom, Symptom::kSlowDisk);
   EXPECT_GE(notice.delay, kPatience);
   EXPECT_EQ(notice.test_write, kFastResult.slowest);
 }
 
-TEST(SickLeader, StaysAndConfirmsReadsWhileNoTestPasses) {
+TEST(SlowLeader, StaysAndConfirmsReadsWhileNoTestPasses) {
   Member member = with_hanging_disk();
   member.transfer(7, 2);
   keep_leading(member, 1min);
@@ -84,7 +84,7 @@ TEST(SickLeader, StaysAndConfirmsReadsWhileNoTestPasses) {
   EXPECT_TRUE(hands_over(member));
 }
 
-TEST(SickLeader, StaysIfItsDiskContinuesInTime) {
+TEST(SlowLeader, StaysIfItsDiskContinuesInTime) {
   Member member = leading();
   member.propose();
   accept_everywhere(member);
@@ -97,7 +97,7 @@ TEST(SickLeader, StaysIfItsDiskContinuesInTime) {
 }
 
 // The other disks may have begun to hang since then (ADR 33).
-TEST(SickLeader, DoesNotTrustAnOldTest) {
+TEST(SlowLeader, DoesNotTrustAnOldTest) {
   Member member = with_hanging_disk();
   member.write();
   keep_leading(member, 20ms);
@@ -108,14 +108,14 @@ TEST(SickLeader, DoesNotTrustAnOldTest) {
   EXPECT_TRUE(member.leads());
 }
 
-TEST(SickLeader, NoticesAHangingWriteWithoutEntries) {
+TEST(SlowLeader, NoticesAHangingWriteWithoutEntries) {
   Member member = leading();
   member.snapshot(1);
   keep_leading(member, kPatience + 20ms);
   EXPECT_TRUE(hands_over(member));
 }
 
-TEST(SickLeader, RequestsNoTestIfTheOthersAreNoMajority) {
+TEST(SlowLeader, RequestsNoTestIfTheOthersAreNoMajority) {
   Member member = with_hanging_disk(plain(), fresh({1, 2}));
   EXPECT_TRUE(member.sent<SpeedTest>(2).empty());
   Member alone = with_hanging_disk(plain(), fresh({1}));
@@ -123,7 +123,7 @@ TEST(SickLeader, RequestsNoTestIfTheOthersAreNoMajority) {
   EXPECT_TRUE(alone.ready(8, 1));
 }
 
-TEST(SickLeader, HandsOverAlthoughItCannotBringAnyoneUpToDate) {
+TEST(SlowLeader, HandsOverAlthoughItCannotBringAnyoneUpToDate) {
   Member member = leading();
   member.propose();
   member.write();
@@ -134,7 +134,7 @@ TEST(SickLeader, HandsOverAlthoughItCannotBringAnyoneUpToDate) {
   EXPECT_TRUE(member.refused(7, Refusal::kTransferring));
   keep_leading(member, plain().transfer_timeout);
   ASSERT_TRUE(member.follows());
-  EXPECT_EQ(member.sent<SickLeader>(2).at(0).symptom, Symptom::kSlowReplication);
+  EXPECT_EQ(member.sent<SlowLeader>(2).at(0).symptom, Symptom::kSlowReplication);
   EXPECT_EQ(member.sent<TimeoutNow>(2).size(), 1U);
   // It has the longest log, so the others get a head start. If none wins, it campaigns.
   EXPECT_GE(member.wake_at(), member.now() + 3 * plain().election_timeout);
@@ -142,7 +142,7 @@ TEST(SickLeader, HandsOverAlthoughItCannotBringAnyoneUpToDate) {
   EXPECT_EQ(member.basic_status().role, Role::kCandidate);
 }
 
-TEST(SickLeader, VotesForItsSuccessor) {
+TEST(SlowLeader, VotesForItsSuccessor) {
   Member member = with_hanging_disk();
   ASSERT_TRUE(hands_over(member));
   member.hear(2, 2, RequestVote{at(2, 1), true});
@@ -160,14 +160,14 @@ Member with_lagging_tester(std::vector<NodeId> witnesses) {
   return member;
 }
 
-TEST(SickLeader, ChoosesASuccessorThatCanWin) {
+TEST(SlowLeader, ChoosesASuccessorThatCanWin) {
   Member member = with_lagging_tester({});
   ASSERT_TRUE(hands_over(member));
   EXPECT_TRUE(member.sent<TimeoutNow>(2).empty());
   EXPECT_EQ(member.sent<TimeoutNow>(3).size(), 1U);
 }
 
-TEST(SickLeader, StaysIfOnlyAWitnessCouldWin) {
+TEST(SlowLeader, StaysIfOnlyAWitnessCouldWin) {
   Member member = with_lagging_tester({n(3)});
   EXPECT_TRUE(member.sent<SpeedTest>(3).empty());
   EXPECT_FALSE(hands_over(member));
@@ -195,7 +195,7 @@ Member sending_snapshots() {
   return member;
 }
 
-TEST(SickLeader, IsNotBlamedWhileAMajorityNeedsASnapshotUnlessItsDiskHangs) {
+TEST(SlowLeader, IsNotBlamedWhileAMajorityNeedsASnapshotUnlessItsDiskHangs) {
   Member member = sending_snapshots();
   const auto wait = [&member] {
     for (const Instant end = member.now() + 3 * kPatience; member.now() < end; member.pass(10ms)) {
@@ -211,7 +211,7 @@ TEST(SickLeader, IsNotBlamedWhileAMajorityNeedsASnapshotUnlessItsDiskHangs) {
   EXPECT_FALSE(member.sent<SpeedTest>(2).empty());
 }
 
-TEST(SickLeader, DoesNotWaitForEntriesOfEarlierTermsWithoutAnEmptyEntry) {
+TEST(SlowLeader, DoesNotWaitForEntriesOfEarlierTermsWithoutAnEmptyEntry) {
   TestOptions options = plain();
   options.empty_entry = false;
   Member member = elected(options, with_terms({1, 1}));
@@ -341,7 +341,7 @@ TEST(SlowLeader, NoticesThatItsProcessDoesNotRunUnlessItIsIdle) {
   EXPECT_FALSE(member.sent<SpeedTest>(2).empty());
   member.hear(2, 1, kFastResult);
   starve(member, [] {});
-  EXPECT_EQ(member.sent<SickLeader>(2).at(0).symptom, Symptom::kLateTimers);
+  EXPECT_EQ(member.sent<SlowLeader>(2).at(0).symptom, Symptom::kLateTimers);
 }
 
 // If member 3 were sick itself, the others would pass the test.
@@ -357,7 +357,7 @@ TEST(SlowLeader, LetsOnlyTheFollowerWhoseCommandsAreDelayedRunTheTest) {
   ASSERT_TRUE(member.leads());
   member.hear(3, 1, kFastResult);
   keep_leading(member, 100ms, report);
-  EXPECT_EQ(member.sent<SickLeader>(2).at(0).symptom, Symptom::kSlowForwarding);
+  EXPECT_EQ(member.sent<SlowLeader>(2).at(0).symptom, Symptom::kSlowForwarding);
 }
 
 TEST(SlowLeader, HandsOverToAThirdVoterIfOneLinkIsBadAndNamesBothEnds) {
@@ -372,16 +372,16 @@ TEST(SlowLeader, HandsOverToAThirdVoterIfOneLinkIsBadAndNamesBothEnds) {
     member.hear(3, 1, kFastResult);
     keep_leading(member, 100ms, report);
     EXPECT_EQ(member.sent<TimeoutNow>(has_third ? 2 : 3).size(), 1U);
-    EXPECT_EQ(member.sent<SickLeader>(2).at(0).follower, NodeId{3});
+    EXPECT_EQ(member.sent<SlowLeader>(2).at(0).follower, NodeId{3});
   }
 }
 
 // ---- The backoff
 
-// Returns the successor of a sick leader, after this many recent handovers.
+// Returns the successor of a slow leader, after this many recent handovers.
 Member successor_after(std::uint64_t handovers) {
   Member member = following();
-  member.hear(2, 1, SickLeader{Symptom::kSlowDisk, 200ms, 1ms, handovers});
+  member.hear(2, 1, SlowLeader{Symptom::kSlowDisk, 200ms, 1ms, handovers});
   member.hear(2, 1, TimeoutNow{});
   member.write();
   member.grant(3);
@@ -412,8 +412,8 @@ TEST(HandoverBackoff, BeginsIfTheSuccessorIsJustAsSlow) {
   EXPECT_TRUE(member.sent<SpeedTest>(2).empty());
   keep_leading(member, 1min);
   ASSERT_TRUE(hands_over_after_slow_commits(member));
-  EXPECT_EQ(member.raft().status().sick_leader->backoff_until,
-            member.raft().status().sick_leader->at + 20min);
+  EXPECT_EQ(member.raft().status().slow_leader->backoff_until,
+            member.raft().status().slow_leader->at + 20min);
 }
 
 TEST(HandoverBackoff, BeginsAfterFourHandoversThatHaveHelped) {
@@ -433,7 +433,7 @@ TEST(HandoverBackoff, IsReportedOnceByALeaderThatItKeeps) {
 TEST(HandoverBackoff, DoesNotCountBlockedLeaders) {
   Member blocked = successor_after(3);
   ASSERT_TRUE(hands_over_while_blocked(blocked));
-  EXPECT_EQ(blocked.sent<SickLeader>(2).at(0).handovers, 0U);
+  EXPECT_EQ(blocked.sent<SlowLeader>(2).at(0).handovers, 0U);
 
   Member successor = successor_after(0);
   EXPECT_TRUE(hands_over_after_slow_commits(successor));
@@ -444,7 +444,7 @@ TEST(HandoverBackoff, IsForgottenAfterAQuietHour) {
   member.pass_unseen(71min);
   member.beat(2);
   ASSERT_TRUE(hands_over_after_slow_commits(member));
-  EXPECT_EQ(member.sent<SickLeader>(2).at(0).handovers, 1U);
+  EXPECT_EQ(member.sent<SlowLeader>(2).at(0).handovers, 1U);
 }
 
 TEST(HandoverBackoff, IgnoresTheDelaysThatTheSickMemberReports) {
@@ -456,7 +456,7 @@ TEST(HandoverBackoff, IgnoresTheDelaysThatTheSickMemberReports) {
 
 TEST(HandoverBackoff, KeepsAFollowerWithSeveralBadLinksFromCausingOneHandoverAfterAnother) {
   Member member = following(plain(), fresh({1, 2, 3, 4, 5}));
-  member.hear(2, 1, SickLeader{Symptom::kSlowForwarding, 1s, 1ms, 0, NodeId{3}});
+  member.hear(2, 1, SlowLeader{Symptom::kSlowForwarding, 1s, 1ms, 0, NodeId{3}});
   member.hear(2, 1, TimeoutNow{});
   member.write();
   member.grant(3);
@@ -474,7 +474,7 @@ TEST(HandoverBackoff, KeepsAFollowerWithSeveralBadLinksFromCausingOneHandoverAft
   member.hear(3, member.term(), kFastResult);
   keep_leading(member, 100ms, report);
   EXPECT_EQ(member.sent<TimeoutNow>(4).size(), 1U) << "member 2 has been tried";
-  EXPECT_EQ(member.sent<SickLeader>(4).at(0).handovers, 1U);
+  EXPECT_EQ(member.sent<SlowLeader>(4).at(0).handovers, 1U);
 }
 
 TEST(HandoverBackoff, NeverKeepsALeaderThatCommitsNothing) {

@@ -1,4 +1,4 @@
-#include "raft/sick_leader.h"
+#include "raft/slow_leader.h"
 
 #include <algorithm>
 #include <bit>
@@ -12,7 +12,7 @@
 namespace quorate::raft {
 namespace {
 
-// A busy leader is not sick, so each entry may add this time to a sample.
+// A busy leader is not slow, so each entry may add this time to a sample.
 constexpr Duration kTimePerEntry{100};
 // The factor by which the writes of a speed test must be faster than the leader.
 constexpr int kSpeedup = 4;
@@ -54,40 +54,40 @@ bool are_majority(const Core& core, const Leader& leader, bool with_leader, auto
 // ---- The backoff
 
 // The handover of a blocked leader neither begins nor extends the backoff for slow leaders.
-void record_handover(Core& core, SickLeaderRecord record) {
+void record_handover(Core& core, SlowLeaderRecord record) {
   const bool was_slow = record.notice.handovers > 0;
   const std::uint64_t doublings =
       was_slow ? std::min(record.notice.handovers - 1, kMaxBackoffDoublings) : 0;
   record.backoff_until = record.at + core.options.handover_backoff * (1 << doublings);
-  if (!was_slow && core.slow_leader != nullptr) {
-    record.backoff_until = std::max(record.backoff_until, core.slow_leader->backoff_until);
+  if (!was_slow && core.working_slow_leader != nullptr) {
+    record.backoff_until = std::max(record.backoff_until, core.working_slow_leader->backoff_until);
   }
-  core.sick_leader = std::make_shared<const SickLeaderRecord>(record);
-  core.slow_leader = was_slow ? core.sick_leader : core.slow_leader;
+  core.slow_leader = std::make_shared<const SlowLeaderRecord>(record);
+  core.working_slow_leader = was_slow ? core.slow_leader : core.working_slow_leader;
 }
 
 std::uint64_t recent_handovers(const Core& core) {
-  const SickLeaderRecord* last = core.slow_leader.get();
+  const SlowLeaderRecord* last = core.working_slow_leader.get();
   const Duration memory = kBackoffsUntilForgotten * core.options.handover_backoff;
   return last != nullptr && core.now < last->backoff_until + memory ? last->notice.handovers : 0;
 }
 
 bool is_backing_off(const Core& core) {
   return recent_handovers(core) >= kHandoversBeforeBackoff &&
-         core.now < core.slow_leader->backoff_until;
+         core.now < core.working_slow_leader->backoff_until;
 }
 
 // Returns whether this leader has been slow ever since it replaced a slow one. The delays then
 // follow the role, for example because all members have the same CPU limit.
 bool has_inherited_delays(const Core& core) {
-  const SickLeaderRecord* last = core.sick_leader.get();
+  const SlowLeaderRecord* last = core.slow_leader.get();
   return last != nullptr && last->leader != core.self() && last->notice.handovers > 0 &&
          last->notice.handovers < kHandoversBeforeBackoff &&
          core.now < last->at + Durations{core}.inheritance;
 }
 
 void back_off(Core& core) {
-  SickLeaderRecord record = *core.sick_leader;
+  SlowLeaderRecord record = *core.slow_leader;
   record.notice.handovers = kHandoversBeforeBackoff;
   record_handover(core, record);
 }
@@ -108,9 +108,9 @@ bool can_win(const Core& core, const Leader& leader, const Progress& candidate) 
   return may_succeed(core, candidate) && are_majority(core, leader, /*with_leader=*/false, votes);
 }
 
-// Returns whether this follower has also caused the last handover. It may then be the sick member.
+// Returns whether this follower has also caused the last handover. It may then be the slow member.
 bool has_reported_before(const Core& core, NodeId follower) {
-  const SickLeaderRecord* last = core.sick_leader.get();
+  const SlowLeaderRecord* last = core.slow_leader.get();
   return last != nullptr && last->notice.follower == follower &&
          core.now < last->backoff_until + kBackoffsUntilForgotten * core.options.handover_backoff;
 }
@@ -119,7 +119,7 @@ bool has_reported_before(const Core& core, NodeId follower) {
 // third voter succeeds, if one keeps up. Otherwise, the tester does.
 NodeId choose_successor(const Core& core, const Leader& leader, const ObservedDelays& delays) {
   const NodeId tried =
-      has_reported_before(core, delays.observer) ? core.sick_leader->leader : kNoNode;
+      has_reported_before(core, delays.observer) ? core.slow_leader->leader : kNoNode;
   const Progress* best = nullptr;
   for (const Progress& peer : leader.peers) {
     const bool is_suitable = delays.observer != core.self() && peer.id() != delays.observer &&
@@ -137,7 +137,7 @@ NodeId choose_successor(const Core& core, const Leader& leader, const ObservedDe
 // peer can win an election. The entries that only the leader has are not committed, and are lost.
 // If no peer can win, the leader waits a while longer for one to catch up, and then continues.
 void continue_handover(Core& core, Leader& leader, Output& output) {
-  const SickHandover handover = *leader.health.handover;
+  const SlowHandover handover = *leader.health.handover;
   const Progress* successor = find_peer(leader, handover.successor);
   const bool is_ready = successor != nullptr && successor->match() == core.log.last().index;
   if (!is_ready && core.now < handover.deadline) {
@@ -159,7 +159,7 @@ void continue_handover(Core& core, Leader& leader, Output& output) {
     send(core, output, peer.id(), handover.notice);
   }
   send(core, output, successor->id(), TimeoutNow{});
-  step_down(core, output, StateChange::kSteppedDownSick);
+  step_down(core, output, StateChange::kSteppedDownSlow);
 }
 
 // ---- Speed tests
@@ -197,7 +197,7 @@ bool waits_for_catch_up(const Core& core, const Leader& leader) {
 }
 
 // Requests a speed test from all possible successors. If a follower has observed the delays, only
-// this follower is asked, because it may be the sick member itself.
+// this follower is asked, because it may be the slow member itself.
 void request_speed_test(Core& core, const Leader& leader, ObservedDelays& delays, Delay delay,
                         Output& output) {
   delays.tested_at = core.now;
@@ -382,16 +382,16 @@ Duration head_start_of_others(const Core& core, const Leader& leader) {
   return was_delayed ? 3 * core.options.election_timeout + leader.election_took : Duration{0};
 }
 
-// During the backoff, the reports of the last sick leader and of the follower that has reported it
+// During the backoff, the reports of the last slow leader and of the follower that has reported it
 // do not count. Otherwise, bad links could move the leadership back and forth.
 void on_forwarding_delay(Core& core, Leader& leader, NodeId follower, Delay delay, Output& output) {
   LeaderHealth& health = leader.health;
   record_progress(core, health);
-  const SickLeaderRecord* last = core.sick_leader.get();
-  const bool was_sick = last != nullptr &&
-                        (last->leader == follower || last->notice.follower == follower) &&
-                        core.now < last->backoff_until;
-  if (!was_sick && find_peer(leader, follower) != nullptr &&
+  const SlowLeaderRecord* last = core.slow_leader.get();
+  const bool was_slow_leader = last != nullptr &&
+                               (last->leader == follower || last->notice.follower == follower) &&
+                               core.now < last->backoff_until;
+  if (!was_slow_leader && find_peer(leader, follower) != nullptr &&
       is_delay(core, health, delay.time, core.log.last().index)) {
     ObservedDelays& delays = add_delay(core, health, follower, delay, /*still_waits=*/true);
     delays.symptom = Symptom::kSlowForwarding;
@@ -421,12 +421,12 @@ void on_speed_test_passed(const MessageContext& context, Leader& leader,
   }
 }
 
-void on_sick_leader(const MessageContext& context, const SickLeader& notice) {
+void on_slow_leader(const MessageContext& context, const SlowLeader& notice) {
   Core& core = context.core;
   const Message& message = context.message;
-  if (core.sick_leader == nullptr || core.sick_leader->term < message.term) {
+  if (core.slow_leader == nullptr || core.slow_leader->term < message.term) {
     record_handover(core, {message.from, message.term, notice, core.now});
-    context.output.state_changes.push_back(StateChange::kLeaderWasSick);
+    context.output.state_changes.push_back(StateChange::kLeaderWasSlow);
   }
 }
 
