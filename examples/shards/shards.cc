@@ -163,7 +163,8 @@ void run(NodeOptions options) {
     using enum NodeEvent::Kind;
     if (event.kind == kMembers || event.kind == kRole) {
       changes.notify();
-    } else if (event.kind == kMachineFailed || event.kind == kFenced || event.kind == kDiskFailed) {
+    } else if (event.kind == kStateMachineFailed || event.kind == kFenced ||
+               event.kind == kDiskFailed) {
       std::cerr << event << '\n';
     }
   };

@@ -30,16 +30,16 @@ struct NodeEvent {
     // This node takes no part in the group, and serves no reads. If it can repair its log, the
     // event kRepaired follows. Otherwise, `text` states the cause and the remedy.
     kFenced,
-    kRepaired,       // the lost entries were fetched from other members
-    kPeerUp,         // `node` is reachable
-    kPeerDown,       // `node` is not reachable
-    kDiskFull,       // the disk is full: proposals are refused
-    kDiskHasSpace,   // the disk has free space again
-    kDiskFailed,     // the disk has failed: this node no longer takes part in any group
-    kMachineFailed,  // the state machine failed; `text` has the reason and the remedy
-    kInternalError,  // a bug in Quorate: this node no longer takes part in the group
-    kDiverged,       // the state machines of this node and of `node` have different states
-    kNote,           // other information for an operator
+    kRepaired,            // the lost entries were fetched from other members
+    kPeerUp,              // `node` is reachable
+    kPeerDown,            // `node` is not reachable
+    kDiskFull,            // the disk is full: proposals are refused
+    kDiskHasSpace,        // the disk has free space again
+    kDiskFailed,          // the disk has failed: this node no longer takes part in any group
+    kStateMachineFailed,  // the state machine failed; `text` has the reason and the remedy
+    kInternalError,       // a bug in Quorate: this node no longer takes part in the group
+    kDiverged,            // the state machines of this node and of `node` have different states
+    kNote,                // other information for an operator
     // This node leads in `term`, and has applied all entries of earlier leaders. Work that only the
     // leader may do can begin now. It must stop at the next kRole event.
     kLeaderReady,

@@ -22,13 +22,13 @@ struct PeerProgress {
 
 // Whether a group works on this node.
 enum class Health : std::uint8_t {
-  kHealthy,        // this node takes part in the group
-  kFenced,         // this node takes no part, and must be repaired or replaced (see `trouble`)
-  kMachineFailed,  // the state machine has failed (see `trouble`)
-  kDiskFailed,     // the disk has failed, which affects all groups of the node
-  kInternalError,  // a bug in Quorate has stopped the group on this node
-  kStalled,        // the state machine hangs or is too slow; this ends when it keeps up again
-  kDiskFull,       // there is no space for the log, or for a snapshot that this replica needs
+  kHealthy,  // this node takes part in the group
+  kFenced,   // this node takes no part, and must be repaired or replaced (see `health_detail`)
+  kStateMachineFailed,  // the state machine has failed (see `health_detail`)
+  kDiskFailed,          // the disk has failed, which affects all groups of the node
+  kInternalError,       // a bug in Quorate has stopped the group on this node
+  kStalled,             // the state machine hangs or is too slow; this ends when it keeps up again
+  kDiskFull,            // there is no space for the log, or for a snapshot that this replica needs
 };
 QUORATE_API const char* describe(Health health);
 
@@ -36,16 +36,16 @@ QUORATE_API const char* describe(Health health);
 struct GroupStatus {
   GroupId group;
   Health health = Health::kHealthy;
-  std::string trouble;  // what happened, if `health` is not kHealthy
+  std::string health_detail;  // what happened, if `health` is not kHealthy
   Role role = Role::kFollower;
   NodeId leader;  // kNoNode if unknown
   Term term;
-  Index committed;       // entries up to here are committed, and cannot be lost
-  Index applied;         // entries up to here are applied on this node
-  Index last;            // the end of this node's log, committed or not
-  Index snapshot;        // the newest snapshot covers entries up to here
-  bool asleep = false;   // the group is quiescent: it has no work and sends no heartbeats
-  bool removed = false;  // this node was removed from the group
+  Index committed;         // entries up to here are committed, and cannot be lost
+  Index applied;           // entries up to here are applied on this node
+  Index last;              // the end of this node's log, committed or not
+  Index snapshot;          // the newest snapshot covers entries up to here
+  bool quiescent = false;  // the group is quiescent: it has no work and sends no heartbeats
+  bool removed = false;    // this node was removed from the group
   // The first entry after which a comparison found that this node and another member have different
   // states. 0 if no difference was found. See NodeOptions::compare_every.
   Index diverged_at;

@@ -71,8 +71,8 @@ class QUORATE_API Node {
   // start also creates the groups of `options`. The message of an error names the invalid option,
   // the file or the port, and the remedy.
   //
-  // A group whose state machine or snapshot fails gets Health::kMachineFailed, and the other groups
-  // start. If all groups fail, this function returns the first error.
+  // A group whose state machine or snapshot fails gets Health::kStateMachineFailed, and the other
+  // groups start. If all groups fail, this function returns the first error.
   //
   // A group may have no leader yet when this function returns. An election takes about a third of a
   // second.

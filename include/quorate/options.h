@@ -52,9 +52,9 @@ inline constexpr std::size_t kMaxCommandBytes = std::size_t{16} << 20U;
 enum class Start : std::uint8_t {
   // Starts the node that the directory belongs to. If the directory does not exist, this is an
   // error, because a node that has lost its directory must not continue under its old id.
-  kAgain,
+  kRestart,
   // Starts a node of a new cluster. All nodes get the same `members` and `groups`. A node that has
-  // started before continues as with kAgain, so an interrupted first start can be repeated.
+  // started before continues as with kRestart, so an interrupted first start can be repeated.
   //
   // A new node first contacts the other members. The start fails if one of them has a different
   // list of `members`, or knows this node from an earlier start. In the second case, this node has
@@ -159,7 +159,7 @@ struct NodeOptions {
   // different lists refuse each other. After the first start, the replicated configuration
   // determines the members, and this list only helps to find them.
   std::vector<Member> members;
-  Start start = Start::kAgain;
+  Start start = Start::kRestart;
 
   // ---- The defaults of the following options suit most programs
 

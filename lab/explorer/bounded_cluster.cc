@@ -139,7 +139,7 @@ void BoundedCluster::clients(std::vector<Move>& out, NodeId node) const {
       !at.restoring) {
     out.push_back({{{}, SnapshotAt{node}}, EventKind::kSnapshot});
   }
-  if (budget_.allows(EventKind::kWake) && at.asleep) {
+  if (budget_.allows(EventKind::kWake) && at.quiescent) {
     out.push_back({{{}, WakeAt{node}}, EventKind::kWake});
   }
   if (at.role == Role::kLeader) {

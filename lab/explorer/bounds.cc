@@ -68,7 +68,7 @@ std::optional<std::string> no_vote_of_2_for_3(const CoreCluster& cluster) {
 std::optional<std::string> sleepers_hold_everything(const CoreCluster& cluster) {
   for (const NodeId leader : cluster.nodes()) {
     const BasicStatus at = cluster.at(leader);
-    if (at.role != Role::kLeader || !at.asleep) {
+    if (at.role != Role::kLeader || !at.quiescent) {
       continue;
     }
     if (at.committed < at.last.index) {
@@ -77,7 +77,7 @@ std::optional<std::string> sleepers_hold_everything(const CoreCluster& cluster) 
     }
     for (const NodeId id : cluster.nodes()) {
       const BasicStatus other = cluster.at(id);
-      const bool follows = id != leader && other.term == at.term && other.asleep;
+      const bool follows = id != leader && other.term == at.term && other.quiescent;
       if (follows && (other.last != at.last || other.committed != at.committed)) {
         return "Quiescence (rule 14): a quiescent follower is not up to date: " +
                raft::describe(other);

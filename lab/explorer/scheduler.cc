@@ -173,7 +173,7 @@ void start_only(CoreCluster& cluster, const std::vector<NodeId>& nodes) {
       cluster.apply({{}, Crash{node, 0}});
     } else if (!cluster.up(node)) {
       cluster.apply({{}, Restart{node}});
-    } else if (cluster.at(node).asleep) {
+    } else if (cluster.at(node).quiescent) {
       cluster.apply({{}, WakeAt{node}});
     }
   }

@@ -49,13 +49,13 @@ constexpr std::array kNumbers = {
 
 struct Flag {
   std::string_view name;
-  bool BasicStatus::* flag;
+  bool BasicStatus::*flag;
   bool wanted;
 };
 constexpr std::array kFlags = {
-    Flag{"asleep", &BasicStatus::asleep, true},   Flag{"awake", &BasicStatus::asleep, false},
-    Flag{"removed", &BasicStatus::removed, true}, Flag{"stopped", &BasicStatus::stopped, true},
-    Flag{"joint", &BasicStatus::joint, true},     Flag{"restoring", &BasicStatus::restoring, true},
+    Flag{"asleep", &BasicStatus::quiescent, true}, Flag{"awake", &BasicStatus::quiescent, false},
+    Flag{"removed", &BasicStatus::removed, true},  Flag{"stopped", &BasicStatus::stopped, true},
+    Flag{"joint", &BasicStatus::joint, true},      Flag{"restoring", &BasicStatus::restoring, true},
 };
 
 }  // namespace

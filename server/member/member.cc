@@ -534,8 +534,9 @@ void Member::measure_resources() {
   if (const auto free = env_.files().free_bytes(config_.node_directory)) {
     free_bytes["log"] = *free;
   }
-  loop_.post(
-      [this, free_bytes] { backend_->stats().set_resources({free_bytes, tls_.expiries()}); });
+  loop_.post([this, free_bytes] {
+    backend_->stats().set_resources({free_bytes, tls_.expiries()});
+  });
 }
 
 Result<void> Member::on_runtime_event(const NodeEvent& event) {
@@ -543,7 +544,7 @@ Result<void> Member::on_runtime_event(const NodeEvent& event) {
     loop_.post([this] { services_->stop(); });  // clients move their watches to other members
   }
   if (event.kind == NodeEvent::Kind::kDiskFailed ||
-      (event.kind == NodeEvent::Kind::kMachineFailed && event.group != GroupId{})) {
+      (event.kind == NodeEvent::Kind::kStateMachineFailed && event.group != GroupId{})) {
     has_storage_failed_ = true;
   }
   return {};

@@ -25,7 +25,7 @@ Severity RuntimeLog::choose_severity(const RuntimeEvent& event) const {
       return Severity::kWarn;
     case NodeEvent::Kind::kFenced:
     case NodeEvent::Kind::kDiskFailed:
-    case NodeEvent::Kind::kMachineFailed:
+    case NodeEvent::Kind::kStateMachineFailed:
     case NodeEvent::Kind::kInternalError:
       return Severity::kError;
     default:

@@ -275,17 +275,17 @@ std::unique_ptr<OwnedStatus> owned_status(const GroupStatus& status) {
   owned->applied = status.applied.value();
   owned->last = status.last.value();
   owned->snapshot = status.snapshot.value();
-  owned->asleep = status.asleep ? 1 : 0;
+  owned->quiescent = status.quiescent ? 1 : 0;
   owned->removed = status.removed ? 1 : 0;
   owned->diverged_at = status.diverged_at.value();
   owned->version = status.version;
   owned->available_version = status.available_version;
   owned->voter_ids = numbers_of(status.voters);
   owned->learner_ids = numbers_of(status.learners);
-  owned->text = status.trouble;
+  owned->text = status.health_detail;
   point(owned->voter_ids, owned->voters, owned->voter_count);
   point(owned->learner_ids, owned->learners, owned->learner_count);
-  owned->trouble = owned->text.c_str();
+  owned->health_detail = owned->text.c_str();
   return owned;
 }
 

@@ -220,7 +220,7 @@ TEST_F(RemoteClientTest, AClientUsesRenewedFilesOnceTheyAreComplete) {
   const Client<Account> client{client_ports_, {.deadline = 5min, .tls = files}};
   const auto caller_after_a_start = [&] {
     const auto node = quorate::open<Account>(options);
-    options.start = Start::kAgain;
+    options.start = Start::kRestart;
     EXPECT_TRUE(node && client.call(GetBalance{}).get());
     const std::scoped_lock lock{mutex};
     return caller;

@@ -129,7 +129,7 @@ TEST_F(MemoryMachineTest, CommandsAreExecutedWhileASnapshotIsTaken) {
               HasSubstr("quorate_snapshot_duration_seconds_count{node=\"1\"} 1\n"));
   stop(1);
   // If the snapshot contained the later command, the node would execute this command twice.
-  start(Start::kAgain, 0);
+  start(Start::kRestart, 0);
   EXPECT_EQ(total(1), kWaits + 1);
 }
 

@@ -97,8 +97,11 @@ TEST_F(TypedMachineTest, AnOlderProgramNamesTheVersionThatItNeeds) {
   using ::testing::ThrowsMessage;
   const auto needs_version = HasSubstr("has version 1, and this data needs version 2");
   EXPECT_TRUE(apply_bytes(encode_command<NewerAccount>(DepositWithNote{1})).has_value());
-  EXPECT_THAT([&] { machine_->execute(encode_command<NewerAccount>(DepositWithNote{1, "x"})); },
-              ThrowsMessage<std::runtime_error>(needs_version));
+  EXPECT_THAT(
+      [&] {
+        machine_->execute(encode_command<NewerAccount>(DepositWithNote{1, "x"}));
+      },
+      ThrowsMessage<std::runtime_error>(needs_version));
   const auto newer = typed_machine<NewerAccount>();
   newer->execute(encode_command<NewerAccount>(CloseAccount{}));
   EXPECT_THAT(machine_->load(newer->save()).error().message, needs_version);
@@ -239,9 +242,9 @@ TEST_F(TypedApiTest, ACorrectedProgramCanRejectATimerThatHasThrown) {
     const auto broken = quorate::open<Alarm<std::logic_error>>(account_options(0));
     const Group& group = broken->group();
     ASSERT_EQ(*broken->propose(SetAlarm{}).get(), 1);
-    wait_until([&] { return group.status().get()->health == Health::kMachineFailed; });
+    wait_until([&] { return group.status().get()->health == Health::kStateMachineFailed; });
     const GroupStatus failed = group.status().get().value();
-    EXPECT_THAT(failed.trouble, HasSubstr("a timer has failed: the bell is broken"));
+    EXPECT_THAT(failed.health_detail, HasSubstr("a timer has failed: the bell is broken"));
   }
   const auto corrected = quorate::open<Alarm<Rejected>>(account_options(0));
   EXPECT_EQ(*corrected->propose(SetAlarm{}).get(), 2);

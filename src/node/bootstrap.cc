@@ -84,7 +84,7 @@ Result<ClusterId> find_cluster(const NodeOptions& options, NodeId self, const Me
     return invalid("cluster: " + options.directory +
                    " belongs to a cluster with another name than '" + options.cluster + "'");
   }
-  if (owner || options.start == Start::kAgain || owner.error().code != ErrorCode::kNotFound) {
+  if (owner || options.start == Start::kRestart || owner.error().code != ErrorCode::kNotFound) {
     QUORATE_RETURN_IF_ERROR(owner);
     return owner->cluster;
   }

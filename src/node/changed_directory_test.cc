@@ -39,7 +39,7 @@ TEST_F(ApiTest, ANodeWhoseDirectoryIsSwappedStopsAndLeavesTheNewOneUnchanged) {
   stop(1);
   EXPECT_EQ(fs::remove_all(directory_ / "1"), 2U);  // the directory, and its empty folder
   fs::rename(directory_ / "moved", directory_ / "1");
-  start(members_[0], Start::kAgain);
+  start(members_[0], Start::kRestart);
   EXPECT_EQ(total(1), acknowledged);
 }
 

@@ -231,7 +231,7 @@ TEST_F(ControlTest, TheOptionsOfAGroupChangeWhileItRuns) {
   for (std::size_t i = 0; i < 3; ++i) {
     EXPECT_TRUE(account(i).group().set_options({.quiesce_after = 10ms}).get().done());
   }
-  wait_until([&] { return status(0).asleep; });
+  wait_until([&] { return status(0).quiescent; });
 }
 
 TEST_F(ControlTest, TheCommittedCommandsCanBeReadUntilASnapshotReplacesThem) {
@@ -339,7 +339,7 @@ TEST_F(ControlTest, ANodeThatIsAddedInTheWrongRoleStopsUntilTheMistakeIsCorrecte
     mistaken.witness = !is_witness;
     at_leader([&](const Group& group) { return group.add(mistaken); }, i + 1);
     wait_until(votes_or_stops);
-    ASSERT_THAT(status(i).trouble, HasSubstr("witness, but was added as"));
+    ASSERT_THAT(status(i).health_detail, HasSubstr("witness, but was added as"));
     EXPECT_EQ(status(leader()).voters.size(), i);
 
     at_leader([&](const Group& group) { return group.remove(mistaken.id); }, i);

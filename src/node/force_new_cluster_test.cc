@@ -32,7 +32,7 @@ TEST_F(ForceTest, OneOfThreeContinuesAloneAndAcceptsNewMembers) {
   ASSERT_TRUE(forced.has_value()) << forced.error().message;
   EXPECT_THAT(forced.value(), ElementsAre(kFirstGroup));
 
-  start(members_[2], Start::kAgain);
+  start(members_[2], Start::kRestart);
   EXPECT_EQ(add(2).result, "7");
   EXPECT_THAT(node(3).group().status().get().value().voters, ElementsAre(NodeId{3}));
 
@@ -59,7 +59,7 @@ TEST_F(ForceTest, WorksAfterASnapshot) {
   ASSERT_TRUE(Node::force_new_cluster(directory_of(2)).has_value());
   ASSERT_TRUE(
       Node::force_new_cluster(directory_of(2)).has_value());  // the second call changes nothing
-  start(members_[1], Start::kAgain);
+  start(members_[1], Start::kRestart);
   EXPECT_EQ(add(1).result, "6");
 }
 

@@ -160,7 +160,8 @@ TEST_F(TogetherTest, WithoutForwardingAFollowerRefuses) {
 }
 
 TEST_F(TogetherTest, ADifferenceIsReportedByBothMembersWithTheEntry) {
-  begin(3, [](NodeOptions& options) { options.compare_every = 1; }, 2);
+  begin(
+      3, [](NodeOptions& options) { options.compare_every = 1; }, 2);
   add(1);
   const Outcome wrong = add(7);
   ASSERT_TRUE(wrong.done());
@@ -197,7 +198,7 @@ TEST_F(TogetherTest, ARestartedLeaderReportsTheEntryOfADifference) {
     std::this_thread::yield();
   }
   stop(1);
-  run(members_[0], Start::kAgain, wish, /*errs=*/false);
+  run(members_[0], Start::kRestart, wish, /*errs=*/false);
   while (standing(1).diverged_at == Index{}) {
     add(1);
   }
@@ -205,7 +206,8 @@ TEST_F(TogetherTest, ARestartedLeaderReportsTheEntryOfADifference) {
 }
 
 TEST_F(TogetherTest, ByDefaultSmallGroupsAreComparedToo) {
-  begin(3, [](NodeOptions& /*options*/) {}, 2);
+  begin(
+      3, [](NodeOptions& /*options*/) {}, 2);
   add(7);
   for (int i = 0; i < 70; ++i) {
     add(1);
@@ -216,7 +218,8 @@ TEST_F(TogetherTest, ByDefaultSmallGroupsAreComparedToo) {
 }
 
 TEST_F(TogetherTest, ByDefaultMembersAreComparedFromTimeToTime) {
-  begin(3, [](NodeOptions& options) { options.forward = true; }, 2);
+  begin(
+      3, [](NodeOptions& options) { options.forward = true; }, 2);
   while (told(2) == 0) {
     std::vector<std::future<Outcome>> under_way;
     for (int i = 0; i < 500; ++i) {

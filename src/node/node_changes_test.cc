@@ -67,7 +67,7 @@ TEST_F(ApiTest, NodesWithCertificatesAcceptOnlyEachOther) {
   write("ca.pem", ca.certificate + new_ca.certificate);
   stop(3);
   tls_ = {write("new.pem", renewed.certificate), write("new.key", renewed.key), tls_.trusted_ca};
-  start(members_[2], Start::kAgain);
+  start(members_[2], Start::kRestart);
   EXPECT_EQ(total(3), 3);
 
   tls_ = {};
@@ -257,7 +257,7 @@ TEST_F(ApiTest, ASnapshotIsTakenOnRequest) {
     std::this_thread::yield();
   }
   stop(1);
-  start(members_[0], Start::kAgain);
+  start(members_[0], Start::kRestart);
   EXPECT_EQ(total(1), 9);
 }
 
@@ -311,7 +311,7 @@ TEST_F(ApiTest, NewGroupsSurviveARestart) {
   EXPECT_EQ(node(1).create(GroupId{}, members_).get().why, Refusal::kInvalid);
   EXPECT_EQ(machines, 2);
   stop(1);
-  start(members_[0], Start::kAgain);
+  start(members_[0], Start::kRestart);
   EXPECT_EQ(node(1).status().get().value().size(), 2U);
 }
 

@@ -35,7 +35,7 @@ TEST_F(ApiTest, AcknowledgedCommandsSurviveARestart) {
   add(7);
   nodes_.clear();
   for (const Member& member : members_) {
-    start(member, Start::kAgain);
+    start(member, Start::kRestart);
   }
   EXPECT_EQ(total(2), 7);
   EXPECT_EQ(add(1).result, "8");
@@ -53,7 +53,7 @@ TEST_F(ApiTest, ALostDirectoryIsNotReplacedByAnEmptyOne) {
   begin_cluster(1);
   stop(1);
   std::filesystem::remove_all(directory_ / "1");
-  const auto opened = open(options_of(members_[0], Start::kAgain));
+  const auto opened = open(options_of(members_[0], Start::kRestart));
   ASSERT_FALSE(opened.has_value());
   EXPECT_EQ(opened.error().code, ErrorCode::kNotFound) << opened.error().message;
   EXPECT_THAT(opened.error().message, HasSubstr("Start::kNewCluster"));
@@ -72,7 +72,7 @@ TEST_F(ApiTest, ARestartNeedsOnlyDirectoryAndAddress) {
   begin_cluster(1);
   add(4);
   stop(1);
-  NodeOptions options = options_of(members_[0], Start::kAgain);
+  NodeOptions options = options_of(members_[0], Start::kRestart);
   options.members.clear();
   auto opened = open(options);
   ASSERT_TRUE(opened.has_value()) << opened.error().message;
@@ -104,7 +104,7 @@ TEST_F(ApiTest, AllNodesCanMoveIfEachGetsTheNewAddresses) {
     member = new_member(member.id.value());
   }
   for (const Member& member : members_) {
-    start(member, Start::kAgain);
+    start(member, Start::kRestart);
   }
   EXPECT_EQ(add(1).result, "8");
   EXPECT_EQ(total(2), 8);
@@ -124,12 +124,12 @@ TEST_F(ApiTest, ANewAddressInOneGroupAppliesToAllGroups) {
   const std::vector<Member> before = members_;
   stop(3);
   members_[2] = new_member(3);
-  start(members_[2], Start::kAgain);
+  start(members_[2], Start::kRestart);
   ASSERT_TRUE(at_the_leader([&](Group group) { return group.change({members_, {}}); }).done());
   members_ = before;
   for (const std::uint64_t id : {1, 2}) {
     stop(id);
-    start(members_[id - 1], Start::kAgain);
+    start(members_[id - 1], Start::kRestart);
   }
   add(1);
   stop(2);
@@ -227,7 +227,9 @@ TEST_F(ApiTest, ErrorsNameTheInvalidOption) {
   EXPECT_THAT(error_with([](auto& o) { o.members[0].id = NodeId{}; }), HasSubstr("members: 0"));
   EXPECT_THAT(error_with([](auto& o) { o.members.push_back(o.members[0]); }),
               HasSubstr("n1 is named twice"));
-  EXPECT_THAT(error_with([&](auto& o) { o.members.push_back({NodeId{2}, one.address}); }),
+  EXPECT_THAT(error_with([&](auto& o) {
+                o.members.push_back({NodeId{2}, one.address});
+              }),
               HasSubstr("n1 is at 127.0.0.1:4001 already, so n2 cannot"));
   EXPECT_THAT(error_with([](auto& o) { o.start = Start::kJoin; }),
               HasSubstr("members: no other member"));
@@ -237,7 +239,9 @@ TEST_F(ApiTest, ErrorsNameTheInvalidOption) {
                 o.initial_snapshot = "backup";
               }),
               HasSubstr("initial_snapshot: a node that joins"));
-  EXPECT_THAT(error_with([](auto& o) { o.groups = {GroupId{1}, GroupId{1}}; }),
+  EXPECT_THAT(error_with([](auto& o) {
+                o.groups = {GroupId{1}, GroupId{1}};
+              }),
               HasSubstr("groups: 1 is named twice"));
   EXPECT_THAT(error_with([](auto& o) { o.start = static_cast<Start>(9); }), HasSubstr("start: 9"));
   EXPECT_THAT(error_with([](auto& o) { o.id = NodeId{9}; }), HasSubstr("n9 is not among them"));
@@ -332,7 +336,7 @@ TEST_F(ApiTest, ANodeIsRefusedIfNoThreadCanBeStarted) {
 
 TEST_F(ApiTest, TheErrorNamesADirectoryInUse) {
   begin_cluster(1);
-  NodeOptions options = options_of(members_[0], Start::kAgain);
+  NodeOptions options = options_of(members_[0], Start::kRestart);
   options.listen = new_member(1).address;
   const auto opened = open(options);
   ASSERT_FALSE(opened.has_value());
@@ -427,9 +431,9 @@ TEST_F(ApiTest, AfterAnExceptionInAStateMachineRequestsAreRefusedWithTheReason) 
   EXPECT_THAT(later.detail, HasSubstr("no such number"));
   EXPECT_EQ(later.leader, kNoNode) << "otherwise, the client would repeat the command here";
   const GroupStatus status = node(1).group().status().get().value();
-  EXPECT_EQ(status.health, Health::kMachineFailed);
+  EXPECT_EQ(status.health, Health::kStateMachineFailed);
   EXPECT_EQ(status.role, Role::kLeader);
-  EXPECT_THAT(status.trouble, HasSubstr("no such number"));
+  EXPECT_THAT(status.health_detail, HasSubstr("no such number"));
   EXPECT_THAT(describe(status), HasSubstr("machine_failed: the state machine"));
   EXPECT_THAT(node(1).metrics().get().value(),
               HasSubstr("quorate_group_health{node=\"1\",group=\"1\"} 2\n"));
@@ -539,7 +543,7 @@ TEST_F(ApiTest, ACallbackCannotStopItsNodeButMayDestroyIt) {
   });
   held.reset();
   dropped.get_future().wait();
-  const auto ended = [&] { return open(options_of(members_[0], Start::kAgain)).has_value(); };
+  const auto ended = [&] { return open(options_of(members_[0], Start::kRestart)).has_value(); };
   while (!ended()) {  // the directory is locked until another thread has closed the node
     std::this_thread::yield();
   }

@@ -63,7 +63,7 @@ Result<NodeId> identify(const NodeOptions& options, const env::Address& self,
     return options.id;
   }
   const auto owner = Runtime::owner_of(env, options.directory);
-  if (owner && options.start == Start::kAgain) {
+  if (owner && options.start == Start::kRestart) {
     return owner->node;
   }
   for (const Location& member : members.all()) {
@@ -71,7 +71,7 @@ Result<NodeId> identify(const NodeOptions& options, const env::Address& self,
       return member.id;
     }
   }
-  if (options.start == Start::kAgain) {
+  if (options.start == Start::kRestart) {
     return owner.error();
   }
   return invalid("address: no member has " + options.address +
@@ -151,7 +151,7 @@ Result<void> check_new(const NodeOptions& options, NodeId self, const Members& m
 Result<void> check_start(const NodeOptions& options, NodeId self, const Members& members) {
   if (options.start > Start::kJoin) {
     return invalid("start: " + std::to_string(static_cast<int>(options.start)) +
-                   "; must be kAgain, kNewCluster or kJoin");
+                   "; must be kRestart, kNewCluster or kJoin");
   }
   if (options.start == Start::kNewCluster) {
     if (auto right = check_new(options, self, members); !right) {
@@ -313,7 +313,7 @@ Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& 
   settings.id = self.value();
   std::error_code nowhere;  // the path is absolute, because the program may change its directory
   settings.directory = std::filesystem::absolute(options.directory, nowhere).string();
-  settings.create = options.start != Start::kAgain;
+  settings.create = options.start != Start::kRestart;
   settings.listen = listen.value();
   settings.advertised = address.value();
   settings.peer_layer = std::move(peer_layer);

@@ -73,7 +73,7 @@ class StoredFormats : public TypedApiTest {
 
   // Checks the state that DISABLED_WriteTheCurrentFormat has left in the node's directory.
   void expect_written_state() {
-    options_.start = Start::kAgain;
+    options_.start = Start::kRestart;
     const auto archive = quorate::open<Archive>(options_);
     ASSERT_TRUE(archive.has_value()) << archive.error().message;
     const auto state = archive->read([](const Archive& whole) { return whole; }).get();
@@ -117,7 +117,7 @@ TEST_F(StoredFormats, TheSnapshotAndTheLogOfEachFormatAreReplayed) {
 TEST_F(StoredFormats, ADirectoryOfAnotherFormatIsRefused) {
   std::filesystem::create_directories(options_.directory);
   std::ofstream{options_.directory + "/identity"} << "quorate directory, version 1\n";
-  for (const Start start : {Start::kAgain, Start::kNewCluster, Start::kJoin}) {
+  for (const Start start : {Start::kRestart, Start::kNewCluster, Start::kJoin}) {
     options_.start = start;
     EXPECT_THAT(quorate::open<Archive>(options_).error().message,
                 ::testing::HasSubstr("identity has an unknown format"));

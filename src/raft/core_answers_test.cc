@@ -243,7 +243,7 @@ TEST(LateMessages, ACandidateDoesNotBecomeQuiescent) {
   member.write();
   member.hear(3, 1, Quiesce{});  // from the previous term
   EXPECT_EQ(member.sent<Wake>(3).size(), 1U);
-  EXPECT_FALSE(member.basic_status().asleep);
+  EXPECT_FALSE(member.basic_status().quiescent);
 }
 
 TEST(LateMessages, ACandidateInstallsASnapshotOfTheLeaderOfItsTerm) {

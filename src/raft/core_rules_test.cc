@@ -529,17 +529,17 @@ TEST(QuiescenceRules, AGroupIsQuiescentOnlyWhenAllMembersHaveAllEntries) {
   member.write();
   member.accept(2, 2);
   idle(member, 4);
-  EXPECT_FALSE(member.basic_status().asleep);
+  EXPECT_FALSE(member.basic_status().quiescent);
   member.accept(3, 2);
   idle(member, 4);
-  EXPECT_TRUE(member.basic_status().asleep);
+  EXPECT_TRUE(member.basic_status().quiescent);
   EXPECT_EQ(member.sent<Quiesce>(3).size(), 1U);
 }
 
 TEST(QuiescenceRules, AFollowerWithAnotherLogWakesTheLeader) {
   Member member = following(sleepy());
   member.hear(2, 1, Quiesce{at(5, 1)});
-  EXPECT_FALSE(member.basic_status().asleep);
+  EXPECT_FALSE(member.basic_status().quiescent);
   EXPECT_EQ(member.sent<Wake>(2).size(), 1U);
 }
 
@@ -557,9 +557,9 @@ TEST(QuiescenceRules, AGroupIsNotQuiescentWhileAMemberIsSilent) {
   };
   beats_of_one(6, true);
   beats_of_one(6, false);
-  EXPECT_FALSE(member.basic_status().asleep);
+  EXPECT_FALSE(member.basic_status().quiescent);
   idle(member, 4);
-  EXPECT_TRUE(member.basic_status().asleep);
+  EXPECT_TRUE(member.basic_status().quiescent);
 }
 
 TEST(QuiescenceRules, AGroupIsNotQuiescentBeforeTheLeadersEntriesAreDurable) {
@@ -568,10 +568,10 @@ TEST(QuiescenceRules, AGroupIsNotQuiescentBeforeTheLeadersEntriesAreDurable) {
   member.accept(2, 2);
   member.accept(3, 2);
   idle(member, 4);
-  EXPECT_FALSE(member.basic_status().asleep);
+  EXPECT_FALSE(member.basic_status().quiescent);
   member.write();
   idle(member, 4);
-  EXPECT_TRUE(member.basic_status().asleep);
+  EXPECT_TRUE(member.basic_status().quiescent);
 }
 
 TEST(QuiescenceRules, AGroupIsNotQuiescentWhileAReadIsPending) {
@@ -583,7 +583,7 @@ TEST(QuiescenceRules, AGroupIsNotQuiescentWhileAReadIsPending) {
     member.hear(2, 1, HeartbeatAnswer{before});
     member.hear(3, 1, HeartbeatAnswer{before});
   }
-  EXPECT_FALSE(member.basic_status().asleep);
+  EXPECT_FALSE(member.basic_status().quiescent);
   member.beat(2);
   EXPECT_TRUE(member.ready(1, 1));
 }
@@ -593,7 +593,7 @@ TEST(QuiescenceRules, AFollowerThatHasLostItsLeaderVotesAtOnce) {
   Member member = following(sleepy(), with_terms({1}, 1));
   member.hear(2, 1, Heartbeat{Index{1}, Round{2}});
   member.hear(2, 1, Quiesce{at(1, 1)});
-  ASSERT_TRUE(member.basic_status().asleep);
+  ASSERT_TRUE(member.basic_status().quiescent);
   member.wake();
   member.hear(3, 1, PreVote{Term{2}, at(1, 1), 1});
   ASSERT_EQ(member.sent<PreVoteAnswer>(3).size(), 1U);
@@ -603,24 +603,24 @@ TEST(QuiescenceRules, AFollowerThatHasLostItsLeaderVotesAtOnce) {
 TEST(QuiescenceRules, AProposalWakesAQuiescentGroup) {
   Member member = leading(sleepy());
   idle(member, 4);
-  ASSERT_TRUE(member.basic_status().asleep);
+  ASSERT_TRUE(member.basic_status().quiescent);
   member.propose();
-  EXPECT_FALSE(member.basic_status().asleep);
+  EXPECT_FALSE(member.basic_status().quiescent);
   EXPECT_EQ(member.sent<Append>(2).size(), 1U);
 }
 
 TEST(QuiescenceRules, AReadWakesAQuiescentGroup) {
   Member member = leading(sleepy());
   idle(member, 4);
-  ASSERT_TRUE(member.basic_status().asleep);
+  ASSERT_TRUE(member.basic_status().quiescent);
   member.read(1);
-  EXPECT_FALSE(member.basic_status().asleep);
+  EXPECT_FALSE(member.basic_status().quiescent);
 }
 
 TEST(QuiescenceRules, AQuiescentLeaderDoesNotStepDownWithoutAnswers) {
   Member member = leading(sleepy());
   idle(member, 4);
-  ASSERT_TRUE(member.basic_status().asleep);
+  ASSERT_TRUE(member.basic_status().quiescent);
   member.pass(std::chrono::hours{1});
   EXPECT_EQ(member.basic_status().role, Role::kLeader);
 }
@@ -629,9 +629,9 @@ TEST(QuiescenceRules, AQuiescentLeaderDoesNotStepDownWithoutAnswers) {
 TEST(QuiescenceRules, ATransferWakesAQuiescentGroup) {
   Member member = leading(sleepy());
   idle(member, 4);
-  ASSERT_TRUE(member.basic_status().asleep);
+  ASSERT_TRUE(member.basic_status().quiescent);
   member.transfer(1, 2);
-  EXPECT_FALSE(member.basic_status().asleep);
+  EXPECT_FALSE(member.basic_status().quiescent);
   EXPECT_EQ(member.sent<TimeoutNow>(2).size(), 1U);
 }
 

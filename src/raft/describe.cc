@@ -84,7 +84,7 @@ std::string describe(const BasicStatus& p) {
     text += " snapshot=" + number(p.snapshot);
   }
   for (const auto& [holds, what] : {std::pair{p.joint, " joint"},
-                                    {p.asleep, " asleep"},
+                                    {p.quiescent, " asleep"},
                                     {p.removed, " removed"},
                                     {p.restoring, " restoring"},
                                     {p.stopped, " stopped"}}) {
@@ -149,7 +149,7 @@ const char* describe(Refusal refusal) {
     case Refusal::kShutDown:
       return "shut down";
     case Refusal::kInternalError:
-      return "poisoned";
+      return "internal error";
     case Refusal::kRejected:
       return "rejected";
     case Refusal::kForbidden:

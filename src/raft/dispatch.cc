@@ -230,7 +230,7 @@ bool wakes(const Message& message) {
 
 void dispatch(Core& core, const Message& message, Output& output) {
   const MessageContext context{core, message, output};
-  if (core.asleep() && wakes(message)) {
+  if (core.quiescent() && wakes(message)) {
     const bool by_leader = message.from == core.known_leader();
     wake_up(core, output, by_leader ? WakeReason::kLeaderMessage : WakeReason::kMessage);
   }

@@ -84,7 +84,7 @@ const char* roles(const BasicStatus& before, const BasicStatus& after) {
     return "a candidate votes for itself";
   }
   const bool campaigns = after.role == Role::kCandidate || after.role == Role::kPreCandidate;
-  if (campaigns && after.asleep) {
+  if (campaigns && after.quiescent) {
     return "a candidate is not quiescent";
   }
   if (after.term != before.term) {

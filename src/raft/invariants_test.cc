@@ -111,7 +111,7 @@ TEST(Invariants, EachRoleHasItsOwnInvariants) {
   EXPECT_THAT(check_invariants(follower(), after), Optional(HasSubstr("votes for itself")));
   after = follower();
   after.role = Role::kPreCandidate;
-  after.asleep = true;
+  after.quiescent = true;
   EXPECT_THAT(check_invariants(follower(), after), Optional(HasSubstr("not quiescent")));
   after = follower();
   after.leader = k3;

@@ -29,7 +29,7 @@ bool writes_may_wait(const Core& core, const Leader& leader) {
 }
 
 Instant leader_wake_at(const Core& core, const Leader& leader) {
-  if (leader.asleep) {
+  if (leader.quiescent) {
     return kNever;
   }
   Instant at = core.options.check_quorum ? leader.quorum_deadline : kNever;

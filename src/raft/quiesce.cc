@@ -28,11 +28,11 @@ bool all_quiet(const Core& core, const Leader& leader) {
 }  // namespace
 
 void quiesce_if_idle(Core& core, Leader& leader, Output& output) {
-  const bool idle = !leader.asleep && leader.idle_since + core.options.quiesce_after <= core.now;
+  const bool idle = !leader.quiescent && leader.idle_since + core.options.quiesce_after <= core.now;
   if (!idle || !all_quiet(core, leader)) {
     return;
   }
-  leader.asleep = true;
+  leader.quiescent = true;
   leader.health = {};
   for (Progress& peer : leader.peers) {
     send(core, output, peer.id(), Quiesce{core.log.last()});
@@ -52,17 +52,17 @@ void on_quiesce(const MessageContext& context, Follower& follower, const Quiesce
     send(core, context.output, context.message.from, Wake{});
     return;
   }
-  follower.asleep = true;
+  follower.quiescent = true;
   core.log.release_memory();
   core.persistence.release_memory();
   context.output.state_changes.push_back(StateChange::kBecameQuiescent);
 }
 
 void wake_up(Core& core, Output& output, WakeReason why) {
-  QUORATE_ASSERT(core.asleep());
+  QUORATE_ASSERT(core.quiescent());
   output.state_changes.push_back(StateChange::kWokeUp);
   if (Leader* leader = core.leader()) {
-    leader->asleep = false;
+    leader->quiescent = false;
     leader->idle_since = core.now;
     leader->quorum_deadline = core.now + core.options.election_timeout;
     for (Progress& peer : leader->peers) {
@@ -72,7 +72,7 @@ void wake_up(Core& core, Output& output, WakeReason why) {
     return;
   }
   auto& follower = std::get<Follower>(core.role);
-  follower.asleep = false;
+  follower.quiescent = false;
   follower.heard = why == WakeReason::kLeaderLost ? Instant::min() : core.now;
   follower.election.restart(core.now);
   if (why == WakeReason::kMessage) {

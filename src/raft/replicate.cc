@@ -107,7 +107,7 @@ bool no_peer_is_ahead(const Core& core, const Leader& leader) {
 }
 
 void check_quorum(Core& core, Leader& leader, Output& output) {
-  if (!core.options.check_quorum || leader.asleep || leader.quorum_deadline > core.now) {
+  if (!core.options.check_quorum || leader.quiescent || leader.quorum_deadline > core.now) {
     return;
   }
   const Instant heard =
@@ -171,7 +171,7 @@ void send_heartbeat(Core& core, const Leader& leader, Progress& peer, Output& ou
 // index. So if an append was sent, these need no additional heartbeat. The attribute `flatten`
 // saves 2 % of the instructions per proposal.
 [[gnu::flatten]] void replicate(Core& core, Leader& leader, Output& output) {
-  if (leader.asleep) {
+  if (leader.quiescent) {
     return;
   }
   if (core.options.lease_reads) {

@@ -363,7 +363,7 @@ void measure(Core& core, Leader& leader, Output& output) {
 
 // The leader needs no timer for these checks, because it wakes up in each heartbeat interval.
 [[gnu::noinline]] void check_health(Core& core, Leader& leader, Output& output) {
-  if (leader.asleep) {
+  if (leader.quiescent) {
     return;
   }
   if (!leader.health.handover) {

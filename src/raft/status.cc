@@ -30,7 +30,7 @@ struct AddRole {
     into.add_deadline(f.election.deadline, core.now);
     into.add_age(std::max(f.heard, core.now - core.options.election_timeout), core.now,
                  core.options.election_timeout);
-    into.add(f.asleep);
+    into.add(f.quiescent);
     into.add(f.has_waited);
     for (const ForwardedRead& each : f.reads) {
       into.add(each.id);
@@ -67,7 +67,7 @@ struct AddRole {
     into.add_deadline(l.quorum_deadline, core.now);
     into.add(static_cast<std::uint64_t>(quorum_timeout(core, l).count()));
     into.add(l.lease_ended);
-    into.add(l.asleep);
+    into.add(l.quiescent);
     into.add_deadline(
         l.lease_from == Instant::min() ? kNever : l.lease_from + core.options.election_timeout,
         core.now);
@@ -108,7 +108,7 @@ BasicStatus Raft::basic_status() const {
   at.last = core.log.last();
   at.configuration_index = core.membership.latest_index();
   at.joint = core.configuration().joint();
-  at.asleep = core.asleep();
+  at.quiescent = core.quiescent();
   at.removed = core.removed();
   at.restoring = core.applying.restoring;
   at.stopped = core.stopped;

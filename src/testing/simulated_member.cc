@@ -152,7 +152,7 @@ std::unique_ptr<simenv::Program> SimulatedMember::open(env::Env& env) {
       [this, &env](GroupId) { return std::make_unique<CheckedMachine>(*this, env.files()); },
       {.tracer = context_.trace ? process.get() : nullptr, .compaction_tail = 2});
   if (opened) {
-    start_ = Start::kAgain;
+    start_ = Start::kRestart;
     process->node = std::move(*opened);
     return process;
   }

@@ -153,7 +153,7 @@ void Simulation::on_event(NodeId id, const NodeEvent& event) {
   if (event.kind == Kind::kLeaderReady && event.term > leader_term_) {
     leader_ = id;
     leader_term_ = event.term;
-  } else if (event.kind == Kind::kMachineFailed || event.kind == Kind::kInternalError) {
+  } else if (event.kind == Kind::kStateMachineFailed || event.kind == Kind::kInternalError) {
     checker_.fail(describe(event.kind), node_label(id) + " has stopped: " + event.text);
   }
 }

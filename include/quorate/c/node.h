@@ -130,9 +130,9 @@ typedef struct quorate_member {
 
 // How a node starts.
 typedef enum quorate_start QUORATE_C_ENUM {
-  QUORATE_START_AGAIN = 0,  // from its directory, which must exist
-  QUORATE_START_NEW = 1,    // as a member of a new cluster; all nodes have the same members
-  QUORATE_START_JOIN = 2    // as a new member of an existing cluster, which then adds it
+  QUORATE_START_RESTART = 0,  // from its directory, which must exist
+  QUORATE_START_NEW = 1,      // as a member of a new cluster; all nodes have the same members
+  QUORATE_START_JOIN = 2      // as a new member of an existing cluster, which then adds it
 } quorate_start;
 
 // The kind of an event.
@@ -149,17 +149,17 @@ typedef enum quorate_event_kind QUORATE_C_ENUM {
   QUORATE_EVENT_DISK_FULL = 10,          // proposals are refused until the disk has space
   QUORATE_EVENT_DISK_HAS_SPACE = 11,     // the disk has space again
   QUORATE_EVENT_DISK_FAILED = 12,        // this node no longer takes part in any group
-  QUORATE_EVENT_MACHINE_FAILED = 13,     // `text` has the reason and the remedy
-  QUORATE_EVENT_INTERNAL_ERROR = 14,     // a bug in Quorate stopped the group on this node
-  QUORATE_EVENT_DIVERGED = 15,           // `node` and this node have different states
-  QUORATE_EVENT_NOTE = 16,               // other information for an operator
-  QUORATE_EVENT_LEADER_READY = 17,       // this node leads, and has applied all earlier entries
-  QUORATE_EVENT_MEMBERS = 18,            // the members of the group have changed
-  QUORATE_EVENT_QUIESCENT = 19,          // the group is idle, and sends no heartbeats
-  QUORATE_EVENT_AWAKE = 20,              // the group is no longer quiescent
-  QUORATE_EVENT_SLOW_LEADER = 21,        // `node` has handed over, because the others are faster
-  QUORATE_EVENT_STALLED = 22,            // the state machine hangs, or is too slow
-  QUORATE_EVENT_CAUGHT_UP = 23           // the state machine keeps up again
+  QUORATE_EVENT_STATE_MACHINE_FAILED = 13,  // `text` has the reason and the remedy
+  QUORATE_EVENT_INTERNAL_ERROR = 14,        // a bug in Quorate stopped the group on this node
+  QUORATE_EVENT_DIVERGED = 15,              // `node` and this node have different states
+  QUORATE_EVENT_NOTE = 16,                  // other information for an operator
+  QUORATE_EVENT_LEADER_READY = 17,          // this node leads, and has applied all earlier entries
+  QUORATE_EVENT_MEMBERS = 18,               // the members of the group have changed
+  QUORATE_EVENT_QUIESCENT = 19,             // the group is idle, and sends no heartbeats
+  QUORATE_EVENT_AWAKE = 20,                 // the group is no longer quiescent
+  QUORATE_EVENT_SLOW_LEADER = 21,           // `node` has handed over, because the others are faster
+  QUORATE_EVENT_STALLED = 22,               // the state machine hangs, or is too slow
+  QUORATE_EVENT_CAUGHT_UP = 23              // the state machine keeps up again
 } quorate_event_kind;
 
 // Reports what happens inside a node, for logs, metrics and alerts.
@@ -352,13 +352,13 @@ QUORATE_C_API quorate_status quorate_node_backup(quorate_node node, uint64_t gro
 
 // The state of a node in a group: either it takes part, or the reason why it does not.
 typedef enum quorate_health QUORATE_C_ENUM {
-  QUORATE_HEALTH_OK = 0,              // this node takes part in the group
-  QUORATE_HEALTH_FENCED = 1,          // this node has lost entries; see `trouble`
-  QUORATE_HEALTH_MACHINE_FAILED = 2,  // the state machine has failed; see `trouble`
+  QUORATE_HEALTH_OK = 0,                    // this node takes part in the group
+  QUORATE_HEALTH_FENCED = 1,                // this node has lost entries; see `health_detail`
+  QUORATE_HEALTH_STATE_MACHINE_FAILED = 2,  // the state machine has failed; see `health_detail`
   QUORATE_HEALTH_DISK_FAILED = 3,     // the disk has failed, which affects all groups of the node
   QUORATE_HEALTH_INTERNAL_ERROR = 4,  // a bug in Quorate has stopped the group on this node
-  QUORATE_HEALTH_STALLED = 5,         // the state machine hangs or is too slow; see `trouble`
-  QUORATE_HEALTH_DISK_FULL = 6        // no space for the log or a required snapshot; see `trouble`
+  QUORATE_HEALTH_STALLED = 5,         // the state machine hangs or is too slow; see `health_detail`
+  QUORATE_HEALTH_DISK_FULL = 6  // no space for the log or a required snapshot; see `health_detail`
 } quorate_health;
 
 // The state of a group on this node.
@@ -371,14 +371,14 @@ typedef struct quorate_group_status {
   uint64_t applied;      // entries up to here are applied on this node
   uint64_t last;         // the end of this node's log, committed or not
   uint64_t snapshot;     // the newest snapshot covers entries up to here
-  uint32_t asleep;       // 1 if the group is quiescent: it has no work and sends no heartbeats
+  uint32_t quiescent;    // 1 if the group is quiescent: it has no work and sends no heartbeats
   uint32_t removed;      // 1 if this node was removed from the group
   uint64_t diverged_at;  // the first entry after which another member had a different state
   const uint64_t* voters;
   size_t voter_count;
   const uint64_t* learners;
   size_t learner_count;
-  const char* trouble;         // what happened, if `health` is not QUORATE_HEALTH_OK; or else ""
+  const char* health_detail;   // what happened, if `health` is not QUORATE_HEALTH_OK; or else ""
   uint32_t version;            // the highest version that a command has needed so far
   uint32_t available_version;  // the highest version that commands can use now
 } quorate_group_status;

@@ -31,7 +31,7 @@ struct BasicStatus {
   LogPosition last;           // the last entry of the log
   Index configuration_index;  // the index of the latest configuration
   bool joint = false;         // a membership change is in progress
-  bool asleep = false;        // the group is quiescent (Options::quiesce_after)
+  bool quiescent = false;     // the group is quiescent (Options::quiesce_after)
   bool removed = false;       // this member is no longer in the group
   bool restoring = false;     // the state machine restores a snapshot
   bool stopped = false;       // the program has passed the event Stop

@@ -17,7 +17,7 @@ inline constexpr GroupId kAllGroups{};
 struct ReplicaStatus {
   GroupId group;
   Health health = Health::kHealthy;
-  std::string trouble = {};
+  std::string health_detail = {};
   std::optional<raft::Status> core = {};  // nullopt while the group waits for its repair
   std::uint32_t available_version = 0;
 };

@@ -50,10 +50,10 @@ void PeerTracker::connected(NodeId peer) {
   // Even a short interruption counts. If this process was suspended, it was longer than it seems.
   for (Replica* replica : groups_.all()) {
     const BasicStatus status = replica->raft().basic_status();
-    if (!status.asleep && status.leader == peer && status.role == Role::kFollower) {
+    if (!status.quiescent && status.leader == peer && status.role == Role::kFollower) {
       groups_.add_event(*replica, Unreachable{peer});
     }
-    if (status.asleep && status.role == Role::kLeader &&
+    if (status.quiescent && status.role == Role::kLeader &&
         replica->raft().configuration().contains(peer)) {
       groups_.add_event(*replica, WakeUp{});
     }
@@ -112,7 +112,7 @@ Instant PeerTracker::find_lost_peers(Instant now) {
 void PeerTracker::on_peer_lost(NodeId peer) {
   for (Replica* replica : groups_.all()) {
     const BasicStatus status = replica->raft().basic_status();
-    if (status.asleep && status.leader == peer) {
+    if (status.quiescent && status.leader == peer) {
       groups_.add_event(*replica, WakeUp{});
     }
   }
@@ -122,7 +122,7 @@ void PeerTracker::on_messages_lost(NodeId peer) {
   for (Replica* replica : groups_.all()) {
     const BasicStatus status = replica->raft().basic_status();
     if (status.role == Role::kLeader ? replica->raft().configuration().contains(peer)
-                                     : status.leader == peer && !status.asleep) {
+                                     : status.leader == peer && !status.quiescent) {
       groups_.add_event(*replica, Unreachable{peer});
     }
   }

@@ -234,7 +234,7 @@ class PromotionTest : public OneMemberTest {
     learner_says(HeartbeatAnswer{Round{1}});
     now_ += milliseconds{1};
     learner_says(AppendAccepted{last, Round{1}});
-    ASSERT_TRUE(replica_.raft().basic_status().asleep);
+    ASSERT_TRUE(replica_.raft().basic_status().quiescent);
   }
   [[nodiscard]] bool promoted() const {
     return replica_.raft().configuration().is_voter(kFollowing);

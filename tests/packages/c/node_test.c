@@ -167,7 +167,7 @@ static void test_replicates_and_reads_everywhere(void) {
   close_nodes(&c);
   CHECK(status->committed >= outcome.index && status->voter_count == kMembers);
   CHECK(status->voters[2] == 3 && status->learners == NULL);
-  CHECK(status->health == QUORATE_HEALTH_OK && strcmp(status->trouble, "") == 0);
+  CHECK(status->health == QUORATE_HEALTH_OK && strcmp(status->health_detail, "") == 0);
   quorate_group_status_free(status);
 }
 
@@ -185,7 +185,7 @@ static void test_snapshots_and_restarts(void) {
   CHECK(quorate_node_close(c.nodes[0], &error) == QUORATE_OK);
 
   const int restored_before = restored;
-  open_node(&c, 0, QUORATE_START_AGAIN);
+  open_node(&c, 0, QUORATE_START_RESTART);
   CHECK(restored == restored_before + 1);
   check_total(c.nodes[0], "11");
   char backup[kPath + kText];
@@ -396,7 +396,7 @@ static atomic_int machine_failures;
 
 static void hear(void* context, const quorate_event* event) {
   CHECK(context == &machine_failures && event->text != NULL && event->kind > 0);
-  if (event->kind == QUORATE_EVENT_MACHINE_FAILED) {
+  if (event->kind == QUORATE_EVENT_STATE_MACHINE_FAILED) {
     const char* why = event->group == 1 ? "no such number" : "0 results for 1 commands";
     CHECK(strstr(event->text, why) != NULL);
     ++machine_failures;
@@ -489,7 +489,7 @@ static void test_wrong_options(void) {
   c.members[0].address = c.addresses[0];
   BROKEN(config.group_count = 1, QUORATE_INVALID, "config.groups: NULL");
   BROKEN(config.start = 3, QUORATE_INVALID, "config.start: 3");
-  BROKEN(config.start = QUORATE_START_AGAIN, QUORATE_NOT_FOUND, "wrong-1");
+  BROKEN(config.start = QUORATE_START_RESTART, QUORATE_NOT_FOUND, "wrong-1");
   BROKEN(config.lease_reads = 2, QUORATE_INVALID, "config.lease_reads: 2");
   BROKEN(config.keep_slow_leader = 2, QUORATE_INVALID, "config.keep_slow_leader: 2");
   BROKEN(config.forward = 2, QUORATE_INVALID, "config.forward: 2");
@@ -554,7 +554,7 @@ static void test_calls_at_the_wrong_time(void) {
   CHECK_REFUSED(quorate_node_propose(node, 7, "1", 1, NULL, &error), QUORATE_INVALID, "group 7");
   CHECK(quorate_put(kept_sink, "1", 1) == QUORATE_BAD_HANDLE);
 
-  quorate_node_config config = node_config_of(&c, 0, QUORATE_START_AGAIN);
+  quorate_node_config config = node_config_of(&c, 0, QUORATE_START_RESTART);
   quorate_node second = {7};
   // The first node still uses the directory.
   CHECK(quorate_node_open(&config, &second, &error) != QUORATE_OK);

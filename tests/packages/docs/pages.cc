@@ -395,7 +395,7 @@ void starts_a_witness() {
 void move_one() {
   Cluster cluster{"moved"};
   cluster.nodes.erase(2);
-  cluster.open_at(addresses[3], 2, Start::kAgain);
+  cluster.open_at(addresses[3], 2, Start::kRestart);
   const Group group = cluster.group();
 #include "membership-7.inc"
   expect(written);
@@ -495,7 +495,7 @@ void run() {
   cluster.group_led_by(2, 3);
   cluster.nodes.clear();
   expect(recover_alone(cluster.directory(2)));
-  cluster.open(2, Start::kAgain);
+  cluster.open(2, Start::kRestart);
   const auto total =
       cluster.group().read([](const Counter& counter) { return counter.total(); }).get();
   expect(total && *total == 5, "the remaining node has lost the total");

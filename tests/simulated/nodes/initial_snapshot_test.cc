@@ -104,7 +104,7 @@ TEST(InitialSnapshot, AMemberWithOtherDataThanTheMajorityStops) {
     EXPECT_EQ(cluster.nodes.read(kNode1), majority + "+");
     const GroupStatus status = cluster.status(kNode3);
     EXPECT_EQ(status.health, Health::kFenced);
-    EXPECT_THAT(status.trouble, HasSubstr("have started from different data"));
+    EXPECT_THAT(status.health_detail, HasSubstr("have started from different data"));
     EXPECT_LE(status.last, Index{1});
   }
 }

@@ -96,7 +96,7 @@ class LargeShards : public ::testing::Test {
       }};
     });
     run_for(3s);
-    cluster_->start = Start::kAgain;
+    cluster_->start = Start::kRestart;
   }
   static void prefer_third(NodeOptions& options) {
     options.members[2].priority = 1;

@@ -62,7 +62,7 @@ TEST_F(LargeShards, APreferredMemberLeadsOnlyAfterItsRestore) {
   run_for(40s);
   ASSERT_EQ(events_[Kind::kSnapshotInstalled], 1);
   EXPECT_EQ(term(), before);
-  ASSERT_TRUE(status(kThird).asleep);
+  ASSERT_TRUE(status(kThird).quiescent);
   hanging_.clear();
   run_for(3s);
   EXPECT_EQ(cluster_->leader(), kThird);
@@ -109,7 +109,7 @@ TEST_F(LargeShards, ALeaderAvoidsAMemberThatHasFailedWhileTheGroupWasQuiescent) 
   ASSERT_TRUE(cluster_->await(cluster_->group(kFirst).backup("/backup")).done());
   failing_flushes_ = {kFirst};  // the member flushes before it deletes the snapshot
   run_for(25s);
-  ASSERT_EQ(status(kFirst).health, Health::kMachineFailed);
+  ASSERT_EQ(status(kFirst).health, Health::kStateMachineFailed);
   ASSERT_TRUE(cluster_->transfer_to_best_successor(kThird).done());
   run_for(100ms);
   EXPECT_EQ(status(kSecond).role, Role::kLeader);
@@ -270,8 +270,8 @@ TEST_F(LargeShards, AShardThatCannotOpenStopsNoOtherAndNeverVotes) {
   failing_opens_ = {kThird};
   start(kThird);
   ASSERT_TRUE(machine(kThird).up()) << cluster_->start_error;
-  EXPECT_EQ(status(kThird).health, Health::kMachineFailed);
-  EXPECT_THAT(status(kThird).trouble, HasSubstr("open() fails"));
+  EXPECT_EQ(status(kThird).health, Health::kStateMachineFailed);
+  EXPECT_THAT(status(kThird).health_detail, HasSubstr("open() fails"));
   stop(kFirst);
   const Bytes command = Registers::command(sim::Act::kPut, "k", "v");
   EXPECT_TRUE(
@@ -293,7 +293,7 @@ TEST_F(LargeShards, AFailedReplicaIsReplacedOnlyAfterTheGroupHasCommittedItsRemo
   stop(kThird);
   start(kThird);
   lead(kFirst);
-  ASSERT_THAT(status(kThird).trouble, HasSubstr("restore() fails"));
+  ASSERT_THAT(status(kThird).health_detail, HasSubstr("restore() fails"));
   EXPECT_THAT(remove_replica(kThird).detail, HasSubstr("still a member"));
 
   machine(kSecond).pause();
@@ -433,8 +433,9 @@ class BrokenShardUnderFaults : public LargeShards, public ::testing::WithParamIn
     restored_.clear();
     hanging_ = {kThird};
     return run_step(kThird, [](Runtime& it, const Done& done) { it.join(kFirstGroup, done); }) &&
-           goes_on() &&
-           run_at_leader([](const Group& group) { return group.add({kThird, "n3:7000"}); }) &&
+           goes_on() && run_at_leader([](const Group& group) {
+             return group.add({kThird, "n3:7000"});
+           }) &&
            goes_on();
   }
 
@@ -518,12 +519,12 @@ TEST_F(LargeShards, AnImportAndATransferLeaveNoSnapshotBehind) {
   begin();
   ASSERT_TRUE(cluster_->append("a").done());
   ASSERT_TRUE(cluster_->await(cluster_->group(kFirst).backup("/backup")).done());
-  ASSERT_TRUE(cluster_
-                  ->await(Future<Outcome>::of([&](const Done& done) {
-                    cluster_->node(kFirst).create(kImported, {{kFirst, "n1:7000"}}, "/backup",
-                                                  done);
-                  }))
-                  .done());
+  ASSERT_TRUE(
+      cluster_
+          ->await(Future<Outcome>::of([&](const Done& done) {
+            cluster_->node(kFirst).create(kImported, {{kFirst, "n1:7000"}}, "/backup", done);
+          }))
+          .done());
   EXPECT_EQ(files_in(kFirst, "/data/snapshots/3/"), 1);
   run_for(21s);
   EXPECT_EQ(files_in(kFirst, "/data/snapshots/3/"), 0);

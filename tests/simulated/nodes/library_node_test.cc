@@ -26,7 +26,7 @@ std::uint64_t crash_and_restart_the_leader(std::uint64_t seed) {
   EXPECT_TRUE(cluster.await(cluster.group(first).snapshot()).done());
   cluster.machine(first).crash();
   EXPECT_TRUE(cluster.append("b").done());
-  cluster.start = Start::kAgain;
+  cluster.start = Start::kRestart;
   cluster.start_all();
   cluster.world.run_for(5s);
   EXPECT_EQ(cluster.read(first), "ab");
@@ -117,7 +117,7 @@ TEST(LibraryNodes, AStopWaitsForAReadOfTheLog) {
 TEST(LibraryNodes, MayCrashWhileTheyStopOrStart) {
   LibraryCluster cluster{3};
   ASSERT_TRUE(cluster.append("a").done());
-  cluster.start = Start::kAgain;
+  cluster.start = Start::kRestart;
   Machine& machine = cluster.machine(NodeId{1});
   for (Duration delay = 1us; delay < 100ms; delay *= 2) {
     machine.stop();
@@ -385,7 +385,7 @@ TEST_F(TypedNodes, AMemberThatMissesTheFirstNewCommandAndReturnsOldStopsAlone) {
   machine(3).crash();
   ASSERT_TRUE(propose(1, DoubleNow{}).done()) << "the leader has not noticed the crash yet";
   restart(3, 1);
-  EXPECT_THAT(status(3).trouble, HasSubstr("Start this node with version 2"));
+  EXPECT_THAT(status(3).health_detail, HasSubstr("Start this node with version 2"));
   EXPECT_EQ(add_one(1), 1);
   restart(3, 2);
   EXPECT_EQ(add_one(3), 2);
@@ -410,7 +410,7 @@ TEST_F(TypedNodes, AnOldNodeThatJoinsLaterDoesNotBecomeAVoter) {
   ASSERT_TRUE(propose(1, DoubleNow{}).done());
   ASSERT_TRUE(cluster_.await(group(1).add(fourth_)).done());
   start_fourth(1);
-  EXPECT_THAT(status(4).trouble, HasSubstr("Start this node with version 2"));
+  EXPECT_THAT(status(4).health_detail, HasSubstr("Start this node with version 2"));
   expect_lagging(cluster_.await(group(1).change({status(1).members, {}})), "n4 has version 1");
   EXPECT_EQ(status(1).voters.size(), 3U);
   restart(4, 2);
@@ -433,7 +433,7 @@ TEST_F(TypedNodes, AnOldCommandCannotStartATimerWithANewCommand) {
   restart(3, 2);
   ASSERT_TRUE(propose(1, BreakLater{}).done());
   settle();
-  EXPECT_THAT(status(3).trouble, HasSubstr("DoubleNow, which needs version 2"));
+  EXPECT_THAT(status(3).health_detail, HasSubstr("DoubleNow, which needs version 2"));
   restart(3, 1);
   EXPECT_EQ(add_one(3), 1);
 }

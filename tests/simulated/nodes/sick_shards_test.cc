@@ -234,9 +234,9 @@ TEST_F(SickShards, AReplicaIsStalledUntilItKeepsUpAgain) {
   write(1);
   run_for(6s);
   EXPECT_EQ(status(kThird).health, Health::kStalled);
-  EXPECT_THAT(status(kThird).trouble, HasSubstr("has applied nothing"));
+  EXPECT_THAT(status(kThird).health_detail, HasSubstr("has applied nothing"));
   write(60, 5'000);
-  EXPECT_THAT(status(kThird).trouble, HasSubstr("accepts no more entries"));
+  EXPECT_THAT(status(kThird).health_detail, HasSubstr("accepts no more entries"));
   EXPECT_EQ(cluster_->await(put(kThird, kFirstGroup)).why, Refusal::kBusy);
   hanging_.clear();
   run_for(3s);
@@ -268,8 +268,8 @@ TEST_F(SickShards, AStallNeitherHidesNorClearsAFailure) {
   hanging_.clear();
   write(100, 5'000);
   ASSERT_EQ(events_[Kind::kStalled], 2);
-  EXPECT_EQ(status(kThird).health, Health::kMachineFailed);
-  EXPECT_THAT(status(kThird).trouble, HasSubstr("apply() fails"));
+  EXPECT_EQ(status(kThird).health, Health::kStateMachineFailed);
+  EXPECT_THAT(status(kThird).health_detail, HasSubstr("apply() fails"));
 }
 
 // ---- A full disk
@@ -351,7 +351,7 @@ TEST_F(Transfer, AReplicaWithoutSpaceForItsSnapshotIsUnhealthyUntilItHasCaughtUp
   disk.set_quota(disk.used_bytes() + 20'000);
   run_for(20s);
   EXPECT_EQ(status(kThird).health, Health::kDiskFull);
-  EXPECT_THAT(status(kThird).trouble, HasSubstr("no space for the snapshot"));
+  EXPECT_THAT(status(kThird).health_detail, HasSubstr("no space for the snapshot"));
   disk.set_quota(UINT64_MAX);
   run_for(90s);
   EXPECT_EQ(status(kThird).health, Health::kHealthy);

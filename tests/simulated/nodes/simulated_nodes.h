@@ -178,7 +178,7 @@ class SimulatedNodes : public ::testing::Test, private RuntimeObserver {
   bool asleep(std::size_t i) {
     auto answer = std::make_shared<std::optional<bool>>();
     node(i).status(kGroup, [answer](const Result<Status>& status) {
-      *answer = status && status.value().at.asleep;
+      *answer = status && status.value().at.quiescent;
     });
     EXPECT_TRUE(world.run_until([&] { return answer->has_value(); }, kWaitTimeout));
     return answer->value_or(false);
