@@ -59,7 +59,7 @@ class Server {
       co_return "ok " + std::to_string(*total);
     }
     const quorate::Outcome& outcome = total.outcome;
-    if (outcome.why == quorate::Refusal::kNotLeader) {
+    if (outcome.refusal == quorate::Refusal::kNotLeader) {
       const auto status = co_await on_io_thread(counter_.group().status());
       for (const quorate::Member& member : status->members) {
         if (member.id == outcome.leader) {

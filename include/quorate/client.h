@@ -83,7 +83,7 @@ class Client {
     return Client<Other>{base_, id};
   }
 
-  // Sends a command or a query. If the Response has no value, Outcome::fate states whether the
+  // Sends a command or a query. If the Response has no value, Outcome::status states whether the
   // command may have taken effect. Of the options, only `deadline` and `cancel` apply.
   template <class Command>
   auto call(const Command& command, const RequestOptions& options = {}) const {

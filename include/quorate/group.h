@@ -72,7 +72,7 @@ struct QueryCall<Answer (Function::*)(const Machine&) noexcept>
 template <class Function>
 struct QueryTraits {};
 template <class Function>
-  requires requires { &Function::operator(); }
+requires requires { &Function::operator(); }
 struct QueryTraits<Function> : QueryCall<decltype(&Function::operator())> {};
 
 // Returns the outcome for a query that has thrown, or that expects another type of state machine.
@@ -142,7 +142,7 @@ class QUORATE_API Group {
   // machine:
   //     group.read([](const Counter& counter) { return counter.total(); })
   template <class Request>
-    requires std::is_class_v<Request>
+  requires std::is_class_v<Request>
   auto read(Request query, ReadKind kind = ReadKind::kLinearizable,
             const RequestOptions& options = {}) const;
   // Waits for a state: calls `check` as a linearizable read, and again whenever this node has
@@ -183,8 +183,8 @@ class QUORATE_API Group {
   // ---- Leadership, snapshots and status
 
   // Transfers leadership to another voter. Only the leader accepts this request. The outcome is
-  // done when the target leads. If this takes too long, the fate is Fate::kUnknown, because the
-  // target may still win its election.
+  // done when the target leads. If this takes too long, the outcome is OutcomeStatus::kUnknown,
+  // because the target may still win its election.
   Future<Outcome> transfer(NodeId target, const RequestOptions& options = {}) const;
   // Takes a snapshot of what this node has applied. Outcome::position is the last entry that the
   // snapshot covers.
@@ -220,7 +220,7 @@ class QUORATE_API Group {
 };
 
 template <class Request>
-  requires std::is_class_v<Request>
+requires std::is_class_v<Request>
 auto Group::read(Request query, ReadKind kind, const RequestOptions& options) const {
   constexpr bool kNamesMachine = requires { typename detail::QueryTraits<Request>::MachineType; };
   static_assert(kNamesMachine,

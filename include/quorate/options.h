@@ -85,8 +85,8 @@ struct GroupOptions {
 
 // Conditions for one request.
 struct RequestOptions {
-  // The request ends after this time at the latest. A read that times out is refused. The fate of
-  // any other request that times out is unknown. This option replaces
+  // The request ends after this time at the latest. A read that times out is refused. The outcome
+  // of any other request that times out is unknown. This option replaces
   // NodeOptions::request_deadline.
   std::optional<std::chrono::milliseconds> deadline = {};
   // A stop request on this token ends the request at once, as if its deadline had passed.
@@ -194,9 +194,9 @@ struct NodeOptions {
   // A leader hands over if its disk, network or CPU is so slow that the other members would commit
   // much faster without it. If this is false, it hands over only if it commits nothing at all.
   bool slow_leader_handover = true;
-  // The maximum time that a request waits for other members. After this time, the fate of a command
-  // is unknown, and a read is refused. Work on this node has no time limit: a committed command
-  // waits until it is applied, and a snapshot until it is written.
+  // The maximum time that a request waits for other members. After this time, the outcome of a
+  // command is unknown, and a read is refused. Work on this node has no time limit: a committed
+  // command waits until it is applied, and a snapshot until it is written.
   std::chrono::milliseconds request_deadline{5000};
   // The time after which an idle group becomes quiescent: its leader sends no heartbeats until the
   // next request. 0 disables quiescence. It cannot be combined with `lease_reads`.
@@ -207,7 +207,7 @@ struct NodeOptions {
   // If true, a node that does not lead forwards commands to the leader. It answers the client when
   // its own state machine has applied the command. If no leader is known, commands and linearizable
   // reads wait, but not longer than `request_deadline`. If the connection to the leader breaks, the
-  // fate of a forwarded command is unknown: this node does not send it again, so that it takes
+  // status of a forwarded command is unknown: this node does not send it again, so that it takes
   // effect at most once. Forwarded commands keep their order (Group::propose).
   //
   // If false, a node that does not lead refuses commands, and Outcome::leader names the leader.

@@ -1,8 +1,8 @@
 // Outcome: the answer to a request: its result, and whether the request took effect.
 //
-// After an error, a client needs to know whether its command can still take effect. Outcome::fate
+// After an error, a client needs to know whether its command can still take effect. Outcome::status
 // answers this question. A request that was refused or has failed has no effect, and can be
-// repeated on any node. A request with an unknown fate may have taken effect, may still take
+// repeated on any node. A request with an unknown outcome may have taken effect, may still take
 // effect, or may never do so. Repeating it may execute the command twice, unless the state machine
 // recognizes repeated commands (session.h).
 #pragma once
@@ -18,13 +18,13 @@
 namespace quorate {
 
 // The effect of a request.
-enum class Fate : std::uint8_t {
+enum class OutcomeStatus : std::uint8_t {
   kDone,     // the request took effect; Outcome::result has the state machine's result
-  kRefused,  // the request was not accepted, and has no effect; Outcome::why has the reason
+  kRefused,  // the request was not accepted, and has no effect; Outcome::refusal has the reason
   kFailed,   // another entry was committed in its place, so the request has no effect
   kUnknown,  // the request may have taken effect, may still do so, or may never do so
 };
-QUORATE_API const char* describe(Fate fate);
+QUORATE_API const char* describe(OutcomeStatus status);
 
 // Why a request was refused.
 enum class Refusal : std::uint8_t {
@@ -47,18 +47,18 @@ QUORATE_API const char* describe(Refusal refusal);
 
 // The answer to a request.
 struct Outcome {
-  Fate fate = Fate::kUnknown;
+  OutcomeStatus status = OutcomeStatus::kUnknown;
   LogPosition position;  // of the command, or of the last entry that a read or a snapshot contains
   std::string result;
-  std::optional<Refusal> why;  // exists only if the request was refused
-  NodeId leader;               // the current leader, if it is another node and known
+  std::optional<Refusal> refusal;  // exists only if the request was refused
+  NodeId leader;                   // the current leader, if it is another node and known
   std::string detail;
   std::optional<int> reason = {};  // the reason that the state machine has passed to Rejected
 
-  [[nodiscard]] bool done() const { return fate == Fate::kDone; }
+  [[nodiscard]] bool done() const { return status == OutcomeStatus::kDone; }
   // Returns whether the state machine has rejected the command for this reason (see Rejected).
   template <class Enum>
-    requires std::is_enum_v<Enum>
+  requires std::is_enum_v<Enum>
   [[nodiscard]] bool rejected_as(Enum expected) const {
     return reason == static_cast<int>(expected);
   }

@@ -58,7 +58,7 @@ void Load::propose(Instant now) {
 }
 
 void Load::answered(Instant begun, const Outcome& outcome) {
-  if (outcome.fate == Fate::kDone) {
+  if (outcome.status == OutcomeStatus::kDone) {
     const Instant now = env::read_clock();
     latencies_.add(static_cast<double>((now - begun).count()));
     propose(now);
@@ -257,7 +257,7 @@ void MemberProcess::create(const Answer& answer, std::uint64_t first, std::uint6
   const auto left = std::make_shared<std::atomic<std::uint64_t>>(count);
   for (std::uint64_t i = 0; i < count; ++i) {
     node_->create(GroupId{first + i}, setup_.members, [answer, left](const Outcome& outcome) {
-      if (outcome.fate != Fate::kDone) {
+      if (outcome.status != OutcomeStatus::kDone) {
         answer.error(describe(outcome));
       } else if (left->fetch_sub(1) == 1) {
         answer.ok();
@@ -294,7 +294,7 @@ void MemberProcess::commit(const Answer& answer, GroupId group) {
   while (ceased_ == ceased) {
     node_->propose(group, ArrayMachine::command(0, "again"), RequestRoute::kThisMember,
                    outcomes.taker());
-    if (outcomes.wait().fate == Fate::kDone) {
+    if (outcomes.wait().status == OutcomeStatus::kDone) {
       answer.ok();
       return;
     }

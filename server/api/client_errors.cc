@@ -124,14 +124,14 @@ Fault fault_of(Refusal refusal) {
 rpc::Status status_of(kv::StoreRefusal refusal) { return status_of(fault_of(refusal)); }
 
 rpc::Status status_of(const Outcome& outcome) {
-  switch (outcome.fate) {
-    case Fate::kDone:
+  switch (outcome.status) {
+    case OutcomeStatus::kDone:
       return {};
-    case Fate::kRefused:
-      return status_of(fault_of(outcome.why.value()));
-    case Fate::kFailed:
+    case OutcomeStatus::kRefused:
+      return status_of(fault_of(outcome.refusal.value()));
+    case OutcomeStatus::kFailed:
       return status_of(fault::kLeaderChanged);
-    case Fate::kUnknown:
+    case OutcomeStatus::kUnknown:
       return status_of(fault::kTimedOut);
   }
   return status_of(fault::kTimedOut);

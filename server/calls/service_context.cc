@@ -92,10 +92,10 @@ std::string describe_alarm(const kv::Alarm& alarm) {
 }
 
 static std::string reason_of_failed_transfer(const Outcome& outcome) {
-  if (outcome.why == Refusal::kTransferring) {
+  if (outcome.refusal == Refusal::kTransferring) {
     return "the leader is already handing over";
   }
-  if (outcome.why == Refusal::kNotLeader) {
+  if (outcome.refusal == Refusal::kNotLeader) {
     return "this member has lost the leadership meanwhile";
   }
   return outcome.detail.empty() ? describe(outcome) : outcome.detail;

@@ -194,7 +194,7 @@ void SpaceMonitor::replace_snapshot() {
                        return;
                      }
                      backend_.snapshot([finish](const Outcome& outcome) {
-                       finish(!outcome.done() && outcome.why == Refusal::kBusy);
+                       finish(!outcome.done() && outcome.refusal == Refusal::kBusy);
                      });
                    });
 }

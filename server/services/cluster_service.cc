@@ -40,7 +40,7 @@ struct MembershipRequest {
 // had no effect and may succeed later.
 void finish(ServiceContext& context, const std::shared_ptr<MembershipRequest>& request,
             const Outcome& outcome) {
-  if (outcome.fate == Fate::kUnknown) {
+  if (outcome.status == OutcomeStatus::kUnknown) {
     request->answer(response_of(status_of(fault::kTimedOut)));
     return;
   }

@@ -206,15 +206,15 @@ quorate_status status_of_refusal(Refusal why) {
   return QUORATE_NO_EFFECT;
 }
 
-quorate_status status_of_fate(const Outcome& outcome) {
-  switch (outcome.fate) {
-    case Fate::kDone:
+quorate_status status_of_outcome(const Outcome& outcome) {
+  switch (outcome.status) {
+    case OutcomeStatus::kDone:
       return QUORATE_OK;
-    case Fate::kRefused:
-      return status_of_refusal(outcome.why.value());
-    case Fate::kFailed:
+    case OutcomeStatus::kRefused:
+      return status_of_refusal(outcome.refusal.value());
+    case OutcomeStatus::kFailed:
       return QUORATE_NO_EFFECT;
-    case Fate::kUnknown:
+    case OutcomeStatus::kUnknown:
       return QUORATE_UNKNOWN;
   }
   return QUORATE_UNKNOWN;
@@ -238,8 +238,9 @@ std::vector<std::uint64_t> numbers_of(const std::vector<NodeId>& nodes) {
 AbiOutcome outcome_of_request(const Outcome& outcome) {
   return outcome.done()
              ? AbiOutcome{}
-             : AbiOutcome{status_of_fate(outcome), describe(outcome), outcome.leader.value(),
-                          outcome.fate == Fate::kUnknown ? outcome.position.index.value() : 0};
+             : AbiOutcome{
+                   status_of_outcome(outcome), describe(outcome), outcome.leader.value(),
+                   outcome.status == OutcomeStatus::kUnknown ? outcome.position.index.value() : 0};
 }
 
 AbiOutcome outcome_of_error(const Error& error) {

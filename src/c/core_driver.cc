@@ -117,7 +117,7 @@ AbiOutcome CoreDriver::step(Instant now, NodeId from, const Bytes& bytes, std::u
 namespace {
 
 AbiOutcome refused_proposal(const Refused& refusal) {
-  if (refusal.why == Refusal::kBusy) {
+  if (refusal.refusal == Refusal::kBusy) {
     return refused(
         QUORATE_BUSY,
         "command: the uncommitted commands have reached max_uncommitted_bytes; try again "

@@ -106,7 +106,7 @@ Outcome with_answer(Outcome outcome, Result<std::string> answer) {
   if (answer) {
     outcome.result = std::move(*answer);
   } else {
-    outcome.fate = Fate::kFailed;
+    outcome.status = OutcomeStatus::kFailed;
     outcome.detail = answer.error().message;
   }
   return outcome;

@@ -94,7 +94,7 @@ TEST_F(RemoteClientTest, AWaitIsRenewedUntilItsDeadlineOrItsCancellation) {
   std::stop_source source;
   auto cancelled = client.wait_for_change(GetBalance{}, 0, {.cancel = source.get_token()});
   auto renewed = client.wait_for_change(GetBalance{}, 0);
-  EXPECT_EQ(client.wait_for_change(GetBalance{}, 0, {.deadline = 700ms}).get().outcome.why,
+  EXPECT_EQ(client.wait_for_change(GetBalance{}, 0, {.deadline = 700ms}).get().outcome.refusal,
             Refusal::kTimedOut);
   source.request_stop();
   EXPECT_THAT(cancelled.get().outcome.detail, HasSubstr("cancelled"));
@@ -107,7 +107,7 @@ TEST_F(RemoteClientTest, AClientThatKnowsOnlyAFollowerReachesTheLeader) {
   const Client<Account> client{{client_ports_[(leader() + 1) % 3]}, kPatient};
   EXPECT_EQ(*client.call(Deposit{2}).get(), 2);
   const Outcome rejected = client.call(Deposit{-3}).get().outcome;
-  EXPECT_EQ(rejected.why, Refusal::kRejected);
+  EXPECT_EQ(rejected.refusal, Refusal::kRejected);
   EXPECT_EQ(rejected.detail, "the balance is too low");
 }
 
@@ -122,8 +122,8 @@ TEST_F(RemoteClientTest, ACommandOfANewerProgramDoesNotReachTheLog) {
 TEST_F(RemoteClientTest, ACallEndsAtItsDeadlineOrWhenItIsCancelled) {
   const Client<Account> client{{"127.0.0.1:" + std::to_string(free_port())}, kPatient};
   const Outcome late = client.call(Deposit{1}, {.deadline = 10ms}).get().outcome;
-  EXPECT_EQ(late.fate, Fate::kRefused);
-  EXPECT_EQ(late.why, Refusal::kTimedOut);
+  EXPECT_EQ(late.status, OutcomeStatus::kRefused);
+  EXPECT_EQ(late.refusal, Refusal::kTimedOut);
   std::stop_source source;
   auto call = client.call(Deposit{1}, {.cancel = source.get_token()});
   source.request_stop();
@@ -253,7 +253,7 @@ TEST_F(RemoteClientTest, AnotherClientCannotUseOrCloseASession) {
   const RawClient eve{client_ports_[1]};
   const auto send = [&](const std::string& bytes) {
     Outcome outcome;
-    while (!outcome.done() && outcome.why != Refusal::kInvalid) {  // an election can interfere
+    while (!outcome.done() && outcome.refusal != Refusal::kInvalid) {  // an election can interfere
       outcome = eve.call(request_frame(bytes)).value();
     }
     return outcome;
@@ -263,7 +263,7 @@ TEST_F(RemoteClientTest, AnotherClientCannotUseOrCloseASession) {
     EXPECT_EQ(send(bytes).result,
               session::encode(session::SessionRefused{session::SessionRefusal::kNoSession}));
   }
-  EXPECT_EQ(send(body).why, Refusal::kInvalid);
+  EXPECT_EQ(send(body).refusal, Refusal::kInvalid);
   EXPECT_EQ(*ann.call(Deposit{5}).get(), 10);
 }
 
@@ -335,7 +335,7 @@ TEST_F(RemoteClientTest, MembersAndClientsCanTellRejectionsApart) {
                                    const char* text) {
     for (const Outcome& outcome :
          {client.call(command).get().outcome, seat.propose(command).get().outcome}) {
-      EXPECT_EQ(outcome.why, Refusal::kRejected);
+      EXPECT_EQ(outcome.refusal, Refusal::kRejected);
       EXPECT_EQ(outcome.detail, text);
       for (const SeatProblem each : {SeatProblem::kTaken, SeatProblem::kFree}) {
         EXPECT_EQ(outcome.rejected_as(each), each == reason) << text;
@@ -353,7 +353,7 @@ TEST_F(RemoteClientTest, ThePortRefusesInternalAndUndeclaredCommands) {
   const auto seat = quorate::open<Seat>(single_node()).value();
   const Client<ForgedSeat> client{client_ports_, kPatient};
   const Outcome internal = client.call(Forged<2>{}).get().outcome;
-  EXPECT_EQ(internal.why, Refusal::kForbidden);
+  EXPECT_EQ(internal.refusal, Refusal::kForbidden);
   EXPECT_THAT(internal.detail, HasSubstr("FreeSeat is internal"));
   EXPECT_THAT(client.call(Forged<3>{}).get().outcome.detail,
               HasSubstr("does not declare the version"));
@@ -389,11 +389,11 @@ TEST_F(RemoteClientTest, AProgramAuthorizesRequestsByTheCertificate) {
   const Client<Seat> ann{client_ports_, {.deadline = 5min, .tls = files}};
   EXPECT_THAT(ann.call(HoldSeat{"bob"}).get().outcome.detail, HasSubstr("\"ann\" may not send"));
   EXPECT_TRUE(ann.call(HoldSeat{"ann"}).get());
-  EXPECT_EQ(ann.call(GetHolder{}).get().outcome.why, Refusal::kForbidden);
-  EXPECT_EQ(ann.call(SellSeat{}).get().outcome.why, Refusal::kForbidden);
+  EXPECT_EQ(ann.call(GetHolder{}).get().outcome.refusal, Refusal::kForbidden);
+  EXPECT_EQ(ann.call(SellSeat{}).get().outcome.refusal, Refusal::kForbidden);
   RemoteGroup group{.addresses = client_ports_, .deadline = 5min};
   group.tls = files;
-  EXPECT_EQ(send_members_request(group, {MembersAction::kList, {}}).why, Refusal::kForbidden);
+  EXPECT_EQ(send_members_request(group, {MembersAction::kList, {}}).refusal, Refusal::kForbidden);
   group.tls = certificate_of("admin");
   EXPECT_TRUE(send_members_request(group, {MembersAction::kList, {}}).done());
 }

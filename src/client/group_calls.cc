@@ -28,7 +28,7 @@ Outcome outcome_of_session_error(const Outcome& applied, const Error& error) {
   }
   Outcome refusal = rejected_at(applied.position, error);
   if (!decoded || !std::holds_alternative<session::PayloadRejected>(*decoded)) {
-    refusal.why = Refusal::kInvalid;  // the session has refused it, and not the state machine
+    refusal.refusal = Refusal::kInvalid;  // the session has refused it, and not the state machine
   }
   return refusal;
 }
@@ -226,7 +226,7 @@ void GroupCalls::on_response(std::size_t port, const RequestOrigin& origin, Outc
     return;
   }
   --unanswered_;
-  if (is_pending && outcome.fate != Fate::kUnknown) {
+  if (is_pending && outcome.status != OutcomeStatus::kUnknown) {
     call->second.is_sent = false;  // the outcome of this copy is known
   }
   if (!outcome.done() && !is_final_refusal(outcome)) {

@@ -169,7 +169,7 @@ TEST_F(GroupCallsTest, ALateResultOfASlowNodeCountsButALateRefusalDoesNot) {
   ASSERT_EQ(outcomes_.size(), 1U);
   EXPECT_EQ(outcomes_[0].result, "second");
   answer(refused(Refusal::kInvalid, ""));
-  EXPECT_EQ(outcomes_.at(1).fate, Fate::kUnknown);
+  EXPECT_EQ(outcomes_.at(1).status, OutcomeStatus::kUnknown);
 }
 
 TEST_F(GroupCallsTest, ASilentNodeIsLeftOnlyAfterAllMembershipChangesHaveEnded) {
@@ -188,7 +188,7 @@ TEST_F(GroupCallsTest, ACommandWhoseResultWasDroppedIsNotReportedAsRefused) {
   call(ClientRequestKind::kCommand);
   answer_in_session(session::Opened{session::SessionId{1}});
   answer_in_session(session::SessionRefused{session::SessionRefusal::kResultDropped});
-  EXPECT_EQ(outcomes_.at(0).fate, Fate::kUnknown);
+  EXPECT_EQ(outcomes_.at(0).status, OutcomeStatus::kUnknown);
   EXPECT_TRUE(sent_.empty());
 }
 

@@ -440,7 +440,7 @@ void ClientPort::serve_query(const ClientRequest& request, RequestRoute route, b
     }
     node_.read_until(group, {.deadline = kMaxWaitAtPort, .min_index = first.position.index.next()},
                      [respond, respond_if_new](const Outcome& read, const StateMachine* machine) {
-                       if (read.why == Refusal::kTimedOut) {
+                       if (read.refusal == Refusal::kTimedOut) {
                          respond(done_at({}));
                          return true;
                        }

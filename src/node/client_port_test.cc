@@ -79,8 +79,8 @@ TEST_F(ClientPortTest, UnsentResponsesCountForTheMemoryLimit) {
 TEST_F(ClientPortTest, RequestsAreRefusedWhileTheRunningOnesNeedTooMuchMemory) {
   open_port({.receive_timeout = kNoTimeout, .running_bytes = 10'000});
   const RawClient client{address_};
-  EXPECT_EQ(client.call(request_frame(std::string(10'000, 'x'))).value().why, Refusal::kBusy);
-  EXPECT_EQ(client.call(request_frame(std::string(8000, 'x'))).value().why, Refusal::kNotReady);
+  EXPECT_EQ(client.call(request_frame(std::string(10'000, 'x'))).value().refusal, Refusal::kBusy);
+  EXPECT_EQ(client.call(request_frame(std::string(8000, 'x'))).value().refusal, Refusal::kNotReady);
 }
 
 TEST_F(ClientPortTest, SilentConnectionsDoNotPushOutAClient) {
@@ -159,7 +159,7 @@ TEST_F(ServingPortTest, QueriesAboveTheLimitForWaitsAreAnsweredAfterOneRead) {
   for (std::size_t i = 0; i < kWaits; ++i) {
     client.send(request_frame({1, kFirstGroup, ClientRequestKind::kQuery, true, fetch(0), known}));
   }
-  ASSERT_EQ(client.call(request_frame()).value().why, Refusal::kInvalid);
+  ASSERT_EQ(client.call(request_frame()).value().refusal, Refusal::kInvalid);
   blocked.reset();
   std::size_t waited = 0;  // the answer to a wait that has timed out has no position
   for (std::size_t i = 0; i < kWaits; ++i) {
@@ -183,7 +183,8 @@ TEST_F(ServingPortTest, ABurstOfLargeResultsDoesNotCloseTheConnection) {
   for (int i = 0; i < 12; ++i) {
     const auto outcome = client.receive();
     ASSERT_TRUE(outcome);
-    EXPECT_TRUE(outcome->done() || outcome->fate == Fate::kUnknown) << describe(*outcome);
+    EXPECT_TRUE(outcome->done() || outcome->status == OutcomeStatus::kUnknown)
+        << describe(*outcome);
   }
   EXPECT_TRUE(client.call(query).value().done());
 }

@@ -26,7 +26,7 @@ TEST_F(ControlTest, ARequestWithoutAMajorityEndsAtItsDeadlineOrWhenItIsCancelled
   EXPECT_FALSE(account(0).propose(Deposit{0}, {.deadline = 20ms}).get());
   const auto read =
       account(0).read(&Account::balance, ReadKind::kLinearizable, {.deadline = 20ms}).get();
-  EXPECT_EQ(read.outcome.fate, Fate::kRefused);
+  EXPECT_EQ(read.outcome.status, OutcomeStatus::kRefused);
   wait_until([&] { return status(0).leader == kNoNode; });
   std::stop_source source;
   auto cancelled = account(0).propose(Deposit{7}, {.cancel = source.get_token()});
@@ -54,7 +54,7 @@ TEST_F(ControlTest, AReadyLeaderCanLimitCommandsToItsTerm) {
     return term != Term{} && account(first).propose(Deposit{0}, {.term = term}).get();
   });
   const std::size_t next = (first + 1) % 3;
-  EXPECT_EQ(account(next).propose(Deposit{1}, {.term = term}).get().outcome.why,
+  EXPECT_EQ(account(next).propose(Deposit{1}, {.term = term}).get().outcome.refusal,
             Refusal::kNotLeader);
   wait_until([&] {
     account(leader()).group().transfer(members_[next].id).wait();
@@ -105,7 +105,7 @@ TEST_F(ControlTest, AChangeOfTheMembersAcceptsConditions) {
   wait_until([&] {
     const Outcome outcome =
         account(leader()).group().add_learner(new_member(4), {.deadline = 20ms}).get();
-    return outcome.fate == Fate::kUnknown;
+    return outcome.status == OutcomeStatus::kUnknown;
   });
 }
 
@@ -172,8 +172,8 @@ TEST(Future, ACoroutineContinuesOnTheSchedulerEvenIfTheOutcomeIsReady) {
 
 TEST(Future, WaitingNeedsNoTaskOfTheScheduler) {
   const Scheduler stopped = [](const std::function<void()>&) { ADD_FAILURE(); };
-  EXPECT_EQ(ready_future().on(stopped).get().fate, Outcome{}.fate);
-  EXPECT_EQ(std::future<Outcome>{ready_future().on(stopped)}.get().fate, Outcome{}.fate);
+  EXPECT_EQ(ready_future().on(stopped).get().status, Outcome{}.status);
+  EXPECT_EQ(std::future<Outcome>{ready_future().on(stopped)}.get().status, Outcome{}.status);
 }
 
 TEST_F(ControlTest, ACallbackNeedNotBeCopyable) {
@@ -357,7 +357,7 @@ TEST_F(ControlTest, AChangeOfTheMembersCannotTurnAWitnessIntoAnOrdinaryVoter) {
   Outcome outcome;
   wait_until([&] {
     outcome = account(leader()).group().change(target).get();
-    return outcome.done() || outcome.why == Refusal::kInvalid;
+    return outcome.done() || outcome.refusal == Refusal::kInvalid;
   });
   EXPECT_THAT(outcome.detail, HasSubstr("n3 cannot change its role"));
 }

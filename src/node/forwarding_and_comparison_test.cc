@@ -109,7 +109,7 @@ TEST_F(TogetherTest, ForwardedCommandsTakeEffectAtMostOnceWhenTheLeaderStops) {
   for (auto& each : under_way) {
     const Outcome outcome = each.get();
     done += outcome.done() ? 1 : 0;
-    unknown += outcome.fate == Fate::kUnknown ? 1 : 0;
+    unknown += outcome.status == OutcomeStatus::kUnknown ? 1 : 0;
   }
   const std::int64_t sum = total(asked);
   EXPECT_GE(sum, done);
@@ -135,8 +135,8 @@ TEST_F(TogetherTest, EachMemberRefusesACommandThatIsTooLong) {
   add(1);
   for (const std::uint64_t id : {1, 2, 3}) {
     const Outcome outcome = node(id).group().propose(std::string(kMaxCommandBytes + 1, '0')).get();
-    EXPECT_EQ(outcome.fate, Fate::kRefused);
-    EXPECT_EQ(outcome.why, Refusal::kInvalid) << describe(outcome);
+    EXPECT_EQ(outcome.status, OutcomeStatus::kRefused);
+    EXPECT_EQ(outcome.refusal, Refusal::kInvalid) << describe(outcome);
     EXPECT_THAT(outcome.detail, HasSubstr("at most 16777216"));
   }
   EXPECT_EQ(add(1).result, "2");
@@ -154,7 +154,7 @@ TEST_F(TogetherTest, WithoutForwardingAFollowerRefuses) {
     add(0);
     for (const std::uint64_t id : {1, 2, 3}) {
       const Outcome outcome = node(id).group().propose("0").get();
-      refused = refused || (outcome.fate == Fate::kRefused && outcome.leader != kNoNode);
+      refused = refused || (outcome.status == OutcomeStatus::kRefused && outcome.leader != kNoNode);
     }
   }
 }

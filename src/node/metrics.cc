@@ -19,13 +19,14 @@ void add_requests(PrometheusWriter& text, const std::string& self,
                   const EventPublisher& publisher) {
   text.begin("quorate_requests_total", MetricKind::kCounter,
              "Answered requests, by kind and outcome.");
-  constexpr std::array kFates{Fate::kDone, Fate::kRefused, Fate::kFailed, Fate::kUnknown};
+  constexpr std::array kStatuses{OutcomeStatus::kDone, OutcomeStatus::kRefused,
+                                 OutcomeStatus::kFailed, OutcomeStatus::kUnknown};
   for (std::size_t kind = 0; kind < kNames.size(); ++kind) {
-    for (const Fate fate : kFates) {
+    for (const OutcomeStatus status : kStatuses) {
       const auto count =
-          publisher.settled_so_far(static_cast<EventPublisher::RequestKind>(kind), fate);
+          publisher.settled_so_far(static_cast<EventPublisher::RequestKind>(kind), status);
       text.add(static_cast<double>(count),
-               self + "," + label("kind", kNames[kind]) + "," + label("fate", describe(fate)));
+               self + "," + label("kind", kNames[kind]) + "," + label("outcome", describe(status)));
     }
   }
 }

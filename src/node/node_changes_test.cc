@@ -187,7 +187,7 @@ TEST_F(ApiTest, ALearnerThatDoesNotRunIsNotPromoted) {
   const Member learner = new_member(2);
   ASSERT_TRUE(group.add_learner(learner).get().done());
   const Outcome promoted = group.promote(learner.id).get();
-  EXPECT_EQ(promoted.why, Refusal::kNotReady) << describe(promoted);
+  EXPECT_EQ(promoted.refusal, Refusal::kNotReady) << describe(promoted);
   EXPECT_THAT(promoted.detail, HasSubstr("n2 has not caught up"));
   EXPECT_TRUE(add(1).done());
   const GroupStatus status = group.status().get().value();
@@ -308,7 +308,7 @@ TEST_F(ApiTest, NewGroupsSurviveARestart) {
   ASSERT_TRUE(node(1).create(GroupId{2}, members_).get().done());
   EXPECT_THAT(node(1).create(GroupId{2}, members_).get().detail, HasSubstr("already"));
   EXPECT_TRUE(node(1).join(GroupId{1}).get().done());
-  EXPECT_EQ(node(1).create(GroupId{}, members_).get().why, Refusal::kInvalid);
+  EXPECT_EQ(node(1).create(GroupId{}, members_).get().refusal, Refusal::kInvalid);
   EXPECT_EQ(machines, 2);
   stop(1);
   start(members_[0], Start::kRestart);

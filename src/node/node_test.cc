@@ -289,7 +289,7 @@ TEST_F(ApiTest, AnInvalidKindOfReadIsRefused) {
   begin_cluster(1);
   const auto read =
       node(1).group().read([](const Tally&) { return 1; }, static_cast<ReadKind>(77)).get();
-  EXPECT_EQ(read.outcome.why, Refusal::kInvalid);
+  EXPECT_EQ(read.outcome.refusal, Refusal::kInvalid);
   EXPECT_THAT(read.outcome.detail, HasSubstr("kind: 77"));
 }
 
@@ -356,7 +356,7 @@ TEST_F(ApiTest, AProgramWithHeadersOfAnotherVersionIsRefused) {
 TEST_F(ApiTest, TheErrorNamesAnUnknownGroup) {
   begin_cluster(1);
   const Outcome outcome = node(1).group(GroupId{7}).propose("1").get();
-  EXPECT_EQ(outcome.fate, Fate::kRefused);
+  EXPECT_EQ(outcome.status, OutcomeStatus::kRefused);
   EXPECT_THAT(outcome.detail, HasSubstr("group 7"));
 }
 
@@ -370,7 +370,7 @@ struct RetryingClient {
 
   void propose() {
     group.propose("1", [this](const Outcome& outcome) {
-      const bool again = outcome.fate == Fate::kRefused && left.fetch_sub(1) > 0;
+      const bool again = outcome.status == OutcomeStatus::kRefused && left.fetch_sub(1) > 0;
       if (again) {
         propose();
       } else {
@@ -413,8 +413,8 @@ TEST_F(ApiTest, TheProposerOfARejectedCommandReceivesTheReason) {
   begin_cluster(1);
   add(1);
   const Outcome rejected = node(1).group().propose("reject").get();
-  EXPECT_EQ(rejected.fate, Fate::kRefused);
-  EXPECT_EQ(rejected.why, Refusal::kRejected);
+  EXPECT_EQ(rejected.status, OutcomeStatus::kRefused);
+  EXPECT_EQ(rejected.refusal, Refusal::kRejected);
   EXPECT_EQ(rejected.detail, "not a number");
   EXPECT_GT(rejected.position.index, Index{});
   EXPECT_EQ(add(2).result, "3");
@@ -424,10 +424,10 @@ TEST_F(ApiTest, AfterAnExceptionInAStateMachineRequestsAreRefusedWithTheReason) 
   begin_cluster(1);
   add(1);
   const Outcome broke = node(1).group().propose("throw").get();
-  EXPECT_EQ(broke.fate, Fate::kUnknown);
+  EXPECT_EQ(broke.status, OutcomeStatus::kUnknown);
   EXPECT_THAT(broke.detail, HasSubstr("apply() threw: no such number"));
   const Outcome later = node(1).group().propose("1").get();
-  EXPECT_EQ(later.fate, Fate::kRefused);
+  EXPECT_EQ(later.status, OutcomeStatus::kRefused);
   EXPECT_THAT(later.detail, HasSubstr("no such number"));
   EXPECT_EQ(later.leader, kNoNode) << "otherwise, the client would repeat the command here";
   const GroupStatus status = node(1).group().status().get().value();
@@ -482,10 +482,10 @@ TEST_F(ApiTest, AGroupObjectOfAClosedNodeRefusesRequests) {
   EXPECT_THAT(node(1).metrics().get().error().message, HasSubstr("was closed"));
   stop(1);
   const Outcome proposed = group.propose("1").get();
-  EXPECT_EQ(proposed.fate, Fate::kRefused);
-  EXPECT_EQ(proposed.why, Refusal::kShutDown);
-  EXPECT_EQ(group.read([](const Tally& t) { return t.total(); }).get().outcome.fate,
-            Fate::kRefused);
+  EXPECT_EQ(proposed.status, OutcomeStatus::kRefused);
+  EXPECT_EQ(proposed.refusal, Refusal::kShutDown);
+  EXPECT_EQ(group.read([](const Tally& t) { return t.total(); }).get().outcome.status,
+            OutcomeStatus::kRefused);
   EXPECT_FALSE(group.status().get().has_value());
 }
 
@@ -499,16 +499,16 @@ TEST_F(ApiTest, ANodeThatWasMovedFromRefusesRequests) {
   Node& left = node(1);
   Node taken = std::move(left);
   EXPECT_EQ(left.id(), kNoNode);
-  EXPECT_EQ(left.group().propose("1").get().why, Refusal::kShutDown);
+  EXPECT_EQ(left.group().propose("1").get().refusal, Refusal::kShutDown);
   EXPECT_FALSE(left.group().status().get().has_value());
-  EXPECT_EQ(left.create(GroupId{2}, members_).get().why, Refusal::kShutDown);
-  EXPECT_EQ(left.join(GroupId{2}).get().why, Refusal::kShutDown);
+  EXPECT_EQ(left.create(GroupId{2}, members_).get().refusal, Refusal::kShutDown);
+  EXPECT_EQ(left.join(GroupId{2}).get().refusal, Refusal::kShutDown);
   EXPECT_THAT(left.status().get().error().message, HasSubstr("was closed"));
   EXPECT_THAT(left.metrics().get().error().message, HasSubstr("was closed"));
   EXPECT_TRUE(left.stop().has_value());
 
   taken = std::move(left);  // stops the node that `taken` contained
-  EXPECT_EQ(moved_to.propose("1").get().why, Refusal::kShutDown);
+  EXPECT_EQ(moved_to.propose("1").get().refusal, Refusal::kShutDown);
 }
 
 TEST_F(ApiTest, AllRequestsAreAnsweredWhenANodeStops) {
@@ -547,7 +547,7 @@ TEST_F(ApiTest, ACallbackCannotStopItsNodeButMayDestroyIt) {
   while (!ended()) {  // the directory is locked until another thread has closed the node
     std::this_thread::yield();
   }
-  EXPECT_EQ(group.propose("1").get().why, Refusal::kShutDown);
+  EXPECT_EQ(group.propose("1").get().refusal, Refusal::kShutDown);
 }
 
 // A callback that waits for a future of its own node would never end.
@@ -558,8 +558,8 @@ TEST_F(ApiTest, InACallbackFuturesContainAnError) {
   node(1).group().propose("1", [&](const Outcome& /*outcome*/) {
     const Group group = node(1).group();
     EXPECT_THAT(group.propose("1").get().detail, HasSubstr("cannot wait"));
-    EXPECT_EQ(group.read([](const Tally& t) { return t.total(); }).get().outcome.fate,
-              Fate::kUnknown);
+    EXPECT_EQ(group.read([](const Tally& t) { return t.total(); }).get().outcome.status,
+              OutcomeStatus::kUnknown);
     EXPECT_THAT(group.status().get().error().message, HasSubstr("another thread"));
     EXPECT_THAT(node(1).status().get().error().message, HasSubstr("another thread"));
     EXPECT_THAT(node(1).metrics().get().error().message, HasSubstr("another thread"));
@@ -596,7 +596,7 @@ TEST_F(ApiTest, AStateMachineCannotStopItsNode) {
   Outcome outcome;
   do {
     outcome = stopping->group().propose("8").get();
-  } while (outcome.fate == Fate::kRefused);
+  } while (outcome.status == OutcomeStatus::kRefused);
   EXPECT_FALSE(stopped.get_future().get());
   EXPECT_EQ(outcome.result, "8");
 }
@@ -705,7 +705,7 @@ TEST_F(ApiTest, EventsAndMetricsReportTheFirstCommand) {
   const std::string metrics = node(1).metrics().get().value();
   EXPECT_THAT(metrics, HasSubstr("quorate_group_is_leader{node=\"1\",group=\"1\"} 1\n"));
   EXPECT_THAT(metrics,
-              HasSubstr(R"(quorate_requests_total{node="1",kind="command",fate="done"} 1)"));
+              HasSubstr(R"(quorate_requests_total{node="1",kind="command",outcome="done"} 1)"));
   EXPECT_THAT(metrics, HasSubstr("quorate_elections_won_total{node=\"1\"} 1\n"));
   EXPECT_THAT(metrics, HasSubstr(R"(quorate_apply_duration_seconds_bucket{node="1",le="5e-05"})"));
   for (const char* const each :

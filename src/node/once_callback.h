@@ -119,7 +119,7 @@ class OnceCallback final : public Interruptible {
     }
     // This scope also covers the destruction of `callback`, whose captures can run user code.
     const UserCallbackScope inside;
-    publisher_.settled(request_, outcome.fate);
+    publisher_.settled(request_, outcome.status);
     Function callback = std::exchange(callback_, nullptr);
     const auto called = call_user_code("a callback", [&] {
       callback(std::move(outcome), rest...);

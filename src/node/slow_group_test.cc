@@ -140,7 +140,7 @@ class SlowGroupTest : public testing::ApiTest {
     open_node(2, options);
     calls_.block("restore 1");
     for (const std::uint64_t id : {1U, 2U}) {
-      ASSERT_EQ(group(1, id).propose("0").get().fate, Fate::kDone);
+      ASSERT_EQ(group(1, id).propose("0").get().status, OutcomeStatus::kDone);
       ASSERT_TRUE(group(1, id).add_learner(second).get().done());
     }
     calls_.await("restore 1");

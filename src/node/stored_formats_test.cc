@@ -25,7 +25,7 @@ using namespace std::string_literals;
 struct Record {
   std::string name;
   std::tuple<std::int64_t, std::uint64_t, bool, char, float, double> numbers = {};
-  std::tuple<Fate, NodeId, std::chrono::seconds, Timestamp> wrapped_numbers = {};
+  std::tuple<OutcomeStatus, NodeId, std::chrono::seconds, Timestamp> wrapped_numbers = {};
   std::map<std::string, std::list<int>> map = {};
   std::tuple<std::vector<bool>, std::deque<short>, std::set<unsigned>> containers = {};
   std::variant<std::monostate, std::array<int, 2>> choice = {};
@@ -55,7 +55,7 @@ struct Archive {
 Record full_record(std::string name) {
   return {std::move(name),
           {-300, std::uint64_t{1} << 63U, true, '\xff', 1.5F, -0.25},
-          {Fate::kFailed, NodeId{7}, 90s, Timestamp{123456us}},
+          {OutcomeStatus::kFailed, NodeId{7}, 90s, Timestamp{123456us}},
           {{"a\0b"s, {1, -2}}},
           {{true, false}, {-5}, {8, 9}},
           std::array{3, -4},

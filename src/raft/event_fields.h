@@ -176,7 +176,7 @@ inline std::string_view visit_fields(const TransferUnconfirmed& /*outcome*/, aut
   return "transfer-unconfirmed";
 }
 std::string_view visit_fields(const Refused& outcome, auto&& show) {
-  show("why", std::string_view{describe(outcome.why)});
+  show("why", std::string_view{describe(outcome.refusal)});
   if (outcome.leader != kNoNode) {
     show("leader", outcome.leader);
   }

@@ -31,7 +31,7 @@ struct Fuse {
     for (const Answer& each : output.answers) {
       if (each.id == RequestId{id}) {
         const auto* refused = std::get_if<Refused>(&each.outcome);
-        found.push_back(refused != nullptr ? refused->why : Refusal::kInvalid);
+        found.push_back(refused != nullptr ? refused->refusal : Refusal::kInvalid);
       }
     }
     return found;

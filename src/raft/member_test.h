@@ -201,7 +201,7 @@ class Member {
   [[nodiscard]] bool refused(std::uint64_t id, Refusal why) const {
     const auto given = answer(id);
     const auto* refused = given ? std::get_if<Refused>(&given->outcome) : nullptr;
-    return refused != nullptr && refused->why == why;
+    return refused != nullptr && refused->refusal == why;
   }
   [[nodiscard]] bool ready(std::uint64_t id, std::uint64_t index) const {
     const auto given = answer(id);

@@ -173,7 +173,7 @@ void ReplicaStarter::create(GroupId group, const Configuration& members, Done do
     return;
   }
   done = [this, group, done = std::move(done)](Outcome outcome) {
-    if (outcome.fate == Fate::kRefused) {
+    if (outcome.status == OutcomeStatus::kRefused) {
       release_group(group);
     }
     done(std::move(outcome));

@@ -176,7 +176,7 @@ Outcome ClusterBase::snapshot(NodeId member) {
   begin_step(*simulation_, "snapshot of " + node_label(member));
   while (true) {
     Outcome outcome = await_answer(*simulation_, found.group().snapshot());
-    if (outcome.done() || outcome.why != Refusal::kBusy) {
+    if (outcome.done() || outcome.refusal != Refusal::kBusy) {
       return outcome;
     }
     simulation_->run_for(std::chrono::milliseconds{10});  // an automatic snapshot is being written

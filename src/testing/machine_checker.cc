@@ -31,7 +31,7 @@ Outcome outcome_of(const Input& input, const Effect& effect) {
   if (!effect.result) {
     return detail::query_rejected(outcome.position, Rejected{effect.result.error()});
   }
-  outcome.fate = Fate::kDone;
+  outcome.status = OutcomeStatus::kDone;
   outcome.result = *effect.result;
   return outcome;
 }

@@ -10,7 +10,7 @@ std::string check_requests(const TestedMachine& tested, const std::deque<SentReq
   std::multiset<std::string_view> uncertain;  // commands that may have been applied
   for (const SentRequest& request : requests) {
     const std::string& bytes = request.command.bytes;
-    if (!request.outcome || request.outcome->fate == Fate::kUnknown) {
+    if (!request.outcome || request.outcome->status == OutcomeStatus::kUnknown) {
       uncertain.insert(bytes);
       continue;
     }

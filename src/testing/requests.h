@@ -18,7 +18,7 @@ struct SentRequest {
 
   // Returns whether the outcome reports that the state machine has received the request.
   [[nodiscard]] bool is_acknowledged() const {
-    return outcome && (outcome->done() || (outcome->why == Refusal::kRejected));
+    return outcome && (outcome->done() || (outcome->refusal == Refusal::kRejected));
   }
 };
 

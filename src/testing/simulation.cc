@@ -238,7 +238,7 @@ void Simulation::on_outcome(std::size_t number, Outcome outcome) {
     acknowledged_ = std::max(acknowledged_, stored.position.index);
   }
   if (timeline_) {
-    const char* const other = stored.fate == Fate::kUnknown ? "unknown" : "refused";
+    const char* const other = stored.status == OutcomeStatus::kUnknown ? "unknown" : "refused";
     TraceRecord answer{world_.now(), "return", stored.done() ? "done" : other};
     answer.with("result", name_outcome(tested_, request.command.bytes, stored));
     timeline_->add(answer.with("client", number).text());
@@ -286,7 +286,7 @@ void Simulation::add_counts(std::map<std::string, std::size_t>& counts) const {
   for (const SentRequest& request : requests_) {
     const Outcome outcome = request.outcome.value_or(Outcome{});
     ++counts[request.command.name + ": " +
-             (outcome.why ? describe(*outcome.why) : describe(outcome.fate))];
+             (outcome.refusal ? describe(*outcome.refusal) : describe(outcome.status))];
   }
 }
 

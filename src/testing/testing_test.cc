@@ -138,7 +138,7 @@ TEST(ScriptedCluster, KeepsItsStateWhenMembersCrash) {
   EXPECT_EQ(*cluster.propose(Add{1}), 6);
   const NodeId second = cluster.leader();
   cluster.crash(second);
-  EXPECT_EQ(cluster.propose(Add{1}).outcome.fate, Fate::kRefused);
+  EXPECT_EQ(cluster.propose(Add{1}).outcome.status, OutcomeStatus::kRefused);
   EXPECT_FALSE(cluster.read(&OldSum::total));
   cluster.restart(first);
   EXPECT_EQ(cluster.state(first).total, 6);
@@ -150,7 +150,7 @@ TEST(ScriptedCluster, AMinorityLagsUntilThePartitionEnds) {
   Cluster<OldSum> cluster;
   const NodeId first = cluster.leader();
   cluster.partition({first});
-  EXPECT_EQ(cluster.propose_at(first, Add{100}).outcome.fate, Fate::kUnknown);
+  EXPECT_EQ(cluster.propose_at(first, Add{100}).outcome.status, OutcomeStatus::kUnknown);
   EXPECT_EQ(*cluster.propose(Add{1}), 1);
   EXPECT_EQ(cluster.state(first).total, 0);
   cluster.heal();
@@ -181,7 +181,7 @@ TEST(ScriptedCluster, ANewMemberCanReplaceTheOnlyOne) {
   cluster.remove_member(kOne);
   EXPECT_EQ(cluster.state(added).text, "a");
   EXPECT_EQ(cluster.propose("b").result, "a");
-  EXPECT_EQ(cluster.propose(VersionedCommand{"c", 1}).why, Refusal::kNeedsUpgrade);
+  EXPECT_EQ(cluster.propose(VersionedCommand{"c", 1}).refusal, Refusal::kNeedsUpgrade);
   EXPECT_THAT(cluster.status(added).voters, ElementsAre(added));
 }
 
@@ -191,7 +191,7 @@ TEST(ScriptedCluster, RefusesANewCommandUntilAllMembersAreUpgraded) {
   cluster.upgrade(kOne);
   cluster.downgrade(kOne);
   for (const NodeId id : cluster.members()) {
-    EXPECT_EQ(cluster.propose(Reset{}).outcome.why, Refusal::kNeedsUpgrade);
+    EXPECT_EQ(cluster.propose(Reset{}).outcome.refusal, Refusal::kNeedsUpgrade);
     EXPECT_THROW(static_cast<void>(cluster.state(id)), std::invalid_argument);
     cluster.upgrade(id);
   }
@@ -227,7 +227,7 @@ TEST(ScriptedCluster, TheRealClockIsAMistakeOnlyIfItHasAnEffect) {
 TEST(ScriptedCluster, FindsARejectedCommandThatChangesTheState) {
   Cluster<RejectsLate> cluster{{.timeline = ""}};
   cluster.propose(Add{9});
-  EXPECT_EQ(cluster.propose(Add{0}).outcome.why, Refusal::kRejected);
+  EXPECT_EQ(cluster.propose(Add{0}).outcome.refusal, Refusal::kRejected);
   EXPECT_THAT(
       [&] { cluster.propose(Add{2}); },
       ThrowsMessage<Failure>(HasSubstr("rejected command changes the state, first at Add{2}")));
@@ -305,9 +305,9 @@ TEST(RandomRuns, FindLocalDataThatIsNotRebuilt) {
 }
 
 TEST(RequestCheck, FindsLostRepeatedAndWronglyAnsweredCommands) {
-  const auto request = [](Fate fate, std::uint64_t index = 0, const char* result = "") {
+  const auto request = [](OutcomeStatus status, std::uint64_t index = 0, const char* result = "") {
     Outcome outcome;
-    outcome.fate = fate;
+    outcome.status = status;
     outcome.position.index = Index{index};
     outcome.result = result;
     return SentRequest{{"a"}, kOne, {}, Index{1}, outcome};
@@ -317,14 +317,14 @@ TEST(RequestCheck, FindsLostRepeatedAndWronglyAnsweredCommands) {
     log[Index{1}].input.payload = log[Index{2}].input.payload = "a";
     return check_requests({}, requests, log);
   };
-  const SentRequest first = request(Fate::kDone, 1);
-  EXPECT_EQ(check({first, request(Fate::kDone, 2)}), "");
-  EXPECT_EQ(check({first, request(Fate::kUnknown), request(Fate::kUnknown)}), "");
-  EXPECT_THAT(check({first, request(Fate::kRefused)}), HasSubstr("twice"));
+  const SentRequest first = request(OutcomeStatus::kDone, 1);
+  EXPECT_EQ(check({first, request(OutcomeStatus::kDone, 2)}), "");
+  EXPECT_EQ(check({first, request(OutcomeStatus::kUnknown), request(OutcomeStatus::kUnknown)}), "");
+  EXPECT_THAT(check({first, request(OutcomeStatus::kRefused)}), HasSubstr("twice"));
   EXPECT_THAT(check({first, first}), HasSubstr("has not taken effect"));
-  EXPECT_THAT(check({first, request(Fate::kDone, 3)}), HasSubstr("has not taken effect"));
-  EXPECT_THAT(check({first, request(Fate::kDone, 2, "x")}), HasSubstr("wrong result"));
-  EXPECT_THAT(check({first, request(Fate::kDone, 0)}), HasSubstr("has missed"));
+  EXPECT_THAT(check({first, request(OutcomeStatus::kDone, 3)}), HasSubstr("has not taken effect"));
+  EXPECT_THAT(check({first, request(OutcomeStatus::kDone, 2, "x")}), HasSubstr("wrong result"));
+  EXPECT_THAT(check({first, request(OutcomeStatus::kDone, 0)}), HasSubstr("has missed"));
 }
 
 }  // namespace

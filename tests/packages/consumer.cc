@@ -27,7 +27,7 @@ int main(int count, char** words) {
   }
   const quorate::Group group = node.value().group();
   quorate::Outcome outcome = group.propose("hello").get();
-  while (outcome.fate == quorate::Fate::kRefused) {  // no leader yet
+  while (outcome.status == quorate::OutcomeStatus::kRefused) {  // no leader yet
     std::this_thread::yield();
     outcome = group.propose("hello").get();
   }

@@ -118,8 +118,9 @@ class ApiTest : public ::testing::Test {
     for (;;) {
       for (auto& [id, node] : nodes_) {
         Outcome outcome = ask(node.group()).get();
-        const bool elsewhere = outcome.fate == Fate::kRefused && outcome.why != Refusal::kInvalid &&
-                               outcome.why != Refusal::kRejected;
+        const bool elsewhere = outcome.status == OutcomeStatus::kRefused &&
+                               outcome.refusal != Refusal::kInvalid &&
+                               outcome.refusal != Refusal::kRejected;
         if (!elsewhere) {
           return outcome;
         }
@@ -131,7 +132,7 @@ class ApiTest : public ::testing::Test {
     for (;;) {  // a command fails without any effect if a new leader replaces its entry
       Outcome outcome =
           at_the_leader([&](Group group) { return group.propose(std::to_string(amount)); });
-      if (outcome.fate != Fate::kFailed) {
+      if (outcome.status != OutcomeStatus::kFailed) {
         return outcome;
       }
     }

@@ -151,8 +151,8 @@ template <class Machine, class Command>
 concept TakesTime =
     requires(Machine& machine, Command command,
              std::conditional_t<std::is_const_v<Machine>, Timestamp, Timers<Machine>&> time) {
-      machine.apply(std::move(command), time);
-    };
+  machine.apply(std::move(command), time);
+};
 // True if the state machine has an apply() for the command.
 template <class Machine, class Command>
 concept HasApply = TakesTime<Machine, Command> || requires(Machine& machine, Command command) {
@@ -283,7 +283,7 @@ consteval void check_optional_functions() {
   using Names = WithOptionalNames<Machine>;
   static_assert(
       requires { &Names::after_load; } ||
-          requires(Machine& machine) {
+          requires(Machine & machine) {
             { machine.after_load() } -> std::same_as<void>;
           },
       "declare after_load as a public function: void after_load()");
@@ -379,7 +379,7 @@ template <class T>
 Response<T> decode_response(Outcome&& outcome) {
   if (outcome.done()) {
     try {
-      return {{Fate::kDone, outcome.position, {}, {}, outcome.leader, {}},
+      return {{OutcomeStatus::kDone, outcome.position, {}, {}, outcome.leader, {}},
               std::optional<T>{std::in_place, ValueReader{outcome.result}.next<T>()}};
     } catch (const DecodingError& error) {
       outcome.detail = std::string{"its result cannot be decoded: "} + error.what();

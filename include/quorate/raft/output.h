@@ -69,7 +69,7 @@ struct TransferDone {};
 struct TransferUnconfirmed {};
 // The request had no effect.
 struct Refused {
-  Refusal why = Refusal::kNotLeader;
+  Refusal refusal = Refusal::kNotLeader;
   NodeId leader;  // kNoNode if unknown
   std::string detail;
 };

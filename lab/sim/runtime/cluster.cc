@@ -270,8 +270,9 @@ class Run {
       send_in_session(client, place, operation);
       return;
     }
-    world_.after(timeout_,
-                 [this, client, place] { answered(client, place, quorate::Fate::kUnknown, {}); });
+    world_.after(timeout_, [this, client, place] {
+      answered(client, place, quorate::OutcomeStatus::kUnknown, {});
+    });
     open_requests_[place] = {asked.value() - 1, machine(asked.value() - 1).life()};
     send(*node, client, place, operation);
   }
@@ -286,7 +287,7 @@ class Run {
                                                            StateMachine* machine) {
                   const auto* registers = dynamic_cast<Readable*>(machine);
                   open_requests_.erase(place);
-                  answered(client, place, outcome.fate,
+                  answered(client, place, outcome.status,
                            registers != nullptr ? registers->get(key) : std::string{});
                 });
       return;
@@ -294,11 +295,11 @@ class Run {
     propose_to(setup_, node, Registers::command(operation.act, operation.key, operation.argument),
                route_, [this, client, place](const Outcome& outcome) {
                  // A rejected command has a position in the log, but no effect.
-                 const bool rejected =
-                     outcome.fate == quorate::Fate::kRefused && outcome.position != LogPosition{};
+                 const bool rejected = outcome.status == quorate::OutcomeStatus::kRefused &&
+                                       outcome.position != LogPosition{};
                  count("rejected command", rejected ? 1 : 0);
                  open_requests_.erase(place);
-                 answered(client, place, outcome.fate, outcome.result);
+                 answered(client, place, outcome.status, outcome.result);
                });
   }
 
@@ -306,8 +307,9 @@ class Run {
     const Bytes command = Registers::command(operation.act, operation.key, operation.argument);
     session_clients_[client].run(
         std::string{command.text()}, [this, client, place](std::optional<std::string> result) {
-          const auto fate = result ? quorate::Fate::kDone : quorate::Fate::kUnknown;
-          answered(client, place, fate, std::move(result).value_or(std::string{}));
+          const auto status =
+              result ? quorate::OutcomeStatus::kDone : quorate::OutcomeStatus::kUnknown;
+          answered(client, place, status, std::move(result).value_or(std::string{}));
         });
   }
 
@@ -315,7 +317,7 @@ class Run {
     if (Runtime* node = this->node(random_.below(setup_.nodes))) {
       node->propose(kGroup, bytes, route_,
                     [answered = std::move(answered)](const Outcome& outcome) {
-                      if (outcome.fate == quorate::Fate::kDone) {
+                      if (outcome.status == quorate::OutcomeStatus::kDone) {
                         answered(outcome.result);
                       }
                     });
@@ -323,15 +325,16 @@ class Run {
   }
 
   // Records an answer. Ignores it if the client has already given up.
-  void answered(std::size_t client, std::size_t place, quorate::Fate fate, std::string result) {
+  void answered(std::size_t client, std::size_t place, quorate::OutcomeStatus status,
+                std::string result) {
     if (clients_[client].waits_for != place) {
       return;
     }
     clients_[client].waits_for.reset();
     --waiting_;
     sim::Operation& operation = history_[place];
-    switch (fate) {
-      case quorate::Fate::kDone:
+    switch (status) {
+      case quorate::OutcomeStatus::kDone:
         if (operation.act != sim::Act::kGet &&
             operation.argument.starts_with(Registers::kRejected)) {
           report_.note("a rejected command was reported as done");
@@ -340,18 +343,18 @@ class Run {
         operation.back = world_.now();
         operation.result = std::move(result);
         break;
-      case quorate::Fate::kRefused:
-      case quorate::Fate::kFailed:
+      case quorate::OutcomeStatus::kRefused:
+      case quorate::OutcomeStatus::kFailed:
         count("refused request", 1);
         --report_.begun;
         is_checked_[place] = false;  // the operation had no effect
         break;
-      case quorate::Fate::kUnknown:
+      case quorate::OutcomeStatus::kUnknown:
         count("unknown outcome", 1);
         is_checked_[place] = operation.act != sim::Act::kGet;
         break;
     }
-    observer_.trace_return(operation, fate);
+    observer_.trace_return(operation, status);
   }
 
   // ---- Faults
@@ -466,7 +469,7 @@ class Run {
       propose_to(setup_, node, last_write(), RequestRoute::kThisMember,
                  [write, &node](const Outcome& outcome) {
                    write->proposed.erase(&node);
-                   write->done |= outcome.fate == quorate::Fate::kDone;
+                   write->done |= outcome.status == quorate::OutcomeStatus::kDone;
                  });
     });
   }

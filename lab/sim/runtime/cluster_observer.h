@@ -103,13 +103,13 @@ class ClusterObserver final : public RuntimeObserver {
       setup_.trace(call.text());
     }
   }
-  void trace_return(const sim::Operation& operation, quorate::Fate fate) const {
+  void trace_return(const sim::Operation& operation, quorate::OutcomeStatus status) const {
     if (traces_json()) {
-      const bool done = fate == quorate::Fate::kDone;
+      const bool done = status == quorate::OutcomeStatus::kDone;
       TraceRecord answer{world_->now(), "return",
-                         done                              ? "done"
-                         : fate == quorate::Fate::kUnknown ? "unknown"
-                                                           : "refused"};
+                         done                                         ? "done"
+                         : status == quorate::OutcomeStatus::kUnknown ? "unknown"
+                                                                      : "refused"};
       if (done && (operation.act == sim::Act::kGet || operation.act == sim::Act::kSwap)) {
         answer.with("result", operation.result);
       }

@@ -110,9 +110,11 @@ void PipeliningClients::check() {
   std::map<std::pair<std::size_t, std::uint64_t>, std::size_t> last_applied;  // by client
   for (std::size_t number = 0; number < commands_.size(); ++number) {
     const SentCommand& command = commands_[number];
-    const Fate fate = command.outcome ? command.outcome->fate : Fate::kUnknown;
-    const Index expected = fate == Fate::kDone ? command.outcome->position.index : Index{};
-    if (fate != Fate::kUnknown && command.applied_at != expected) {
+    const OutcomeStatus status =
+        command.outcome ? command.outcome->status : OutcomeStatus::kUnknown;
+    const Index expected =
+        status == OutcomeStatus::kDone ? command.outcome->position.index : Index{};
+    if (status != OutcomeStatus::kUnknown && command.applied_at != expected) {
       report_.note(describe(number) + " has a wrong outcome");
     }
     if (command.applied_at == Index{}) {

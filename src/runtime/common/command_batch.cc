@@ -122,7 +122,7 @@ void CommandBatch::drop_abandoned(Instant now) {
   for (std::size_t place = 0; place < size(); ++place) {
     Proposal& proposal = proposals_[first_ + place];
     if (is_abandoned(proposal)) {
-      answer(place, 1, Fate::kRefused, [&](std::size_t /*place*/) {
+      answer(place, 1, OutcomeStatus::kRefused, [&](std::size_t /*place*/) {
         return proposal.cancel.stop_requested() ? cancelled() : no_leader();
       });
     } else {
@@ -154,13 +154,13 @@ LogPosition CommandBatch::position_of(std::size_t place) const {
 // ---- Outcomes
 
 // Calls the callbacks of `count` commands from `place` on, unless they were called before.
-// `make_outcome` receives the place of a command, and returns an outcome with this fate.
+// `make_outcome` receives the place of a command, and returns an outcome with this outcome.
 template <class MakeOutcome>
-void CommandBatch::answer(std::size_t place, std::size_t count, Fate fate,
+void CommandBatch::answer(std::size_t place, std::size_t count, OutcomeStatus status,
                           const MakeOutcome& make_outcome) {
   const std::span<Proposal> answered = std::span{proposals_}.subspan(first_ + place, count);
   if (key_.observer != nullptr) {
-    key_.observer->on_outcomes(answered, fate);
+    key_.observer->on_outcomes(answered, status);
   }
   for (std::size_t i = 0; i < count; ++i) {
     if (!answered[i].done) {
@@ -192,7 +192,7 @@ void CommandBatch::complete(std::span<Result<std::string>> results) {
     while (place + count < results.size() && results[place + count].has_value() == is_done) {
       ++count;
     }
-    answer(place, count, is_done ? Fate::kDone : Fate::kRefused, make_outcome);
+    answer(place, count, is_done ? OutcomeStatus::kDone : OutcomeStatus::kRefused, make_outcome);
     place += count;
   }
   remove_first(results.size());
@@ -202,7 +202,7 @@ void CommandBatch::end(const Outcome& outcome) {
   if (empty()) {
     return;
   }
-  answer(0, size(), outcome.fate, [&](std::size_t place) {
+  answer(0, size(), outcome.status, [&](std::size_t place) {
     Outcome own = outcome;
     own.position = position_of(place);
     return own;
@@ -217,7 +217,7 @@ Instant CommandBatch::expire(Instant now, std::size_t spared, const char* why) {
     if (proposal.deadline > now) {
       next = std::min(next, proposal.deadline);
     } else if (proposal.done) {
-      answer(place, 1, Fate::kUnknown,
+      answer(place, 1, OutcomeStatus::kUnknown,
              [&](std::size_t /*place*/) { return unknown(why, position_of(place)); });
     }
   }

@@ -5,7 +5,7 @@
 //     collects        finds a leader    waits for commits    passes the results
 //
 // Each command has its own entry, outcome, deadline and cancellation. If the commands of a batch
-// have different fates, take_first() splits it.
+// have different outcomes, take_first() splits it.
 #pragma once
 
 #include <cstddef>
@@ -44,8 +44,8 @@ class CommandObserver {
   CommandObserver& operator=(const CommandObserver&) = delete;
   virtual ~CommandObserver() = default;
 
-  // Reports that the callbacks which are not empty are about to receive this fate.
-  virtual void on_outcomes(std::span<const Proposal> proposals, Fate fate) = 0;
+  // Reports that the callbacks which are not empty are about to receive this outcome.
+  virtual void on_outcomes(std::span<const Proposal> proposals, OutcomeStatus status) = 0;
   virtual void on_callback_error(const Error& error) = 0;
 };
 
@@ -123,7 +123,8 @@ class CommandBatch {
   [[nodiscard]] LogPosition position_of(std::size_t place) const;
   void remove_first(std::size_t count);
   template <class MakeOutcome>
-  void answer(std::size_t place, std::size_t count, Fate fate, const MakeOutcome& make_outcome);
+  void answer(std::size_t place, std::size_t count, OutcomeStatus status,
+              const MakeOutcome& make_outcome);
 
   BatchKey key_;
   // Both vectors have one element for each command. The elements before `first_` are removed.

@@ -40,14 +40,15 @@ class CommandBatchTest : public testing::Test, private CommandObserver {
   }
 
   std::vector<std::string> answers_;
-  std::map<Fate, std::ptrdiff_t> counts_;
+  std::map<OutcomeStatus, std::ptrdiff_t> counts_;
   std::vector<std::string> errors_;
   CommandBatch batch_{
       {.group = GroupId{1}, .route = RequestRoute::kThroughLeader, .observer = this}};
 
  private:
-  void on_outcomes(std::span<const Proposal> proposals, Fate fate) override {
-    counts_[fate] += std::ranges::count_if(proposals, [](const auto& each) { return !!each.done; });
+  void on_outcomes(std::span<const Proposal> proposals, OutcomeStatus status) override {
+    counts_[status] +=
+        std::ranges::count_if(proposals, [](const auto& each) { return !!each.done; });
   }
   void on_callback_error(const Error& error) override { errors_.push_back(error.message); }
   void TearDown() override { batch_.end(unknown("the test has ended")); }
@@ -89,8 +90,8 @@ TEST_F(CommandBatchTest, ARejectionOrAnExceptionAffectsNoOtherCommand) {
   EXPECT_THAT(answers_, ElementsAre("throws: done at 7/2=1", HasSubstr(" at 8/2 (no)"),
                                     "c: done at 9/2=3", "d: unknown at 10/2 (stopped)"));
   EXPECT_THAT(errors_, ElementsAre("a callback threw: oops"));
-  EXPECT_THAT(counts_,
-              ElementsAre(Pair(Fate::kDone, 2), Pair(Fate::kRefused, 1), Pair(Fate::kUnknown, 1)));
+  EXPECT_THAT(counts_, ElementsAre(Pair(OutcomeStatus::kDone, 2), Pair(OutcomeStatus::kRefused, 1),
+                                   Pair(OutcomeStatus::kUnknown, 1)));
 }
 
 TEST_F(CommandBatchTest, OnlyCancelledAndLateCommandsAreDropped) {
@@ -112,7 +113,7 @@ TEST_F(CommandBatchTest, ACommandThatHasTimedOutIsNeitherSentNorAnsweredAgain) {
   batch_.drop_abandoned(instant(100));
   EXPECT_EQ(text_of(batch_), "b");
   EXPECT_THAT(answers_, ElementsAre("a: unknown (late)"));
-  EXPECT_EQ(counts_[Fate::kRefused], 0);
+  EXPECT_EQ(counts_[OutcomeStatus::kRefused], 0);
 }
 
 TEST_F(CommandBatchTest, TheDestructorAnswersTheCallbacksOfAnApplication) {

@@ -8,18 +8,20 @@
 
 namespace quorate {
 
-constexpr std::uint8_t last_of(Fate) { return static_cast<std::uint8_t>(Fate::kUnknown); }
+constexpr std::uint8_t last_of(OutcomeStatus) {
+  return static_cast<std::uint8_t>(OutcomeStatus::kUnknown);
+}
 constexpr std::uint8_t last_of(Refusal) {
   return static_cast<std::uint8_t>(Refusal::kNeedsUpgrade);
 }
 
 void layout(auto& io, Is<Outcome> auto& v) {
-  io("fate", v.fate);
-  Refusal why = v.why.value_or(Refusal{});  // has a meaning only in a refusal
+  io("status", v.status);
+  Refusal why = v.refusal.value_or(Refusal{});  // has a meaning only in a refusal
   io("why", why);
   if constexpr (requires { io.fail(""); }) {
-    if (v.fate == Fate::kRefused) {
-      v.why = why;
+    if (v.status == OutcomeStatus::kRefused) {
+      v.refusal = why;
     } else if (why != Refusal{}) {
       io.fail("a reason without a refusal");
     }

@@ -4,24 +4,24 @@
 
 namespace quorate {
 
-const char* describe(Fate fate) {
-  switch (fate) {
-    case Fate::kDone:
+const char* describe(OutcomeStatus status) {
+  switch (status) {
+    case OutcomeStatus::kDone:
       return "done";
-    case Fate::kRefused:
+    case OutcomeStatus::kRefused:
       return "refused";
-    case Fate::kFailed:
+    case OutcomeStatus::kFailed:
       return "failed";
-    case Fate::kUnknown:
+    case OutcomeStatus::kUnknown:
       return "unknown";
   }
   return "?";
 }
 
 std::string describe(const Outcome& outcome) {
-  std::string text = describe(outcome.fate);
-  if (outcome.why) {
-    text += std::string{": "} + describe(*outcome.why);
+  std::string text = describe(outcome.status);
+  if (outcome.refusal) {
+    text += std::string{": "} + describe(*outcome.refusal);
     if (outcome.leader != kNoNode) {
       text += ", n" + std::to_string(outcome.leader.value()) + " leads";
     }
@@ -34,7 +34,7 @@ std::string describe(const Outcome& outcome) {
 
 Outcome done_at(LogPosition position, std::string result) {
   Outcome outcome;
-  outcome.fate = Fate::kDone;
+  outcome.status = OutcomeStatus::kDone;
   outcome.position = position;
   outcome.result = std::move(result);
   return outcome;
@@ -42,8 +42,8 @@ Outcome done_at(LogPosition position, std::string result) {
 
 Outcome refused(Refusal why, std::string detail, NodeId leader) {
   Outcome outcome;
-  outcome.fate = Fate::kRefused;
-  outcome.why = why;
+  outcome.status = OutcomeStatus::kRefused;
+  outcome.refusal = why;
   outcome.leader = leader;
   outcome.detail = std::move(detail);
   return outcome;
@@ -58,7 +58,7 @@ Outcome rejected_at(LogPosition position, const Error& rejection) {
 
 Outcome failed_at(LogPosition position, std::string detail) {
   Outcome outcome;
-  outcome.fate = Fate::kFailed;
+  outcome.status = OutcomeStatus::kFailed;
   outcome.position = position;
   outcome.detail = std::move(detail);
   return outcome;
@@ -66,7 +66,7 @@ Outcome failed_at(LogPosition position, std::string detail) {
 
 Outcome unknown(std::string detail, LogPosition position) {
   Outcome outcome;
-  outcome.fate = Fate::kUnknown;
+  outcome.status = OutcomeStatus::kUnknown;
   outcome.position = position;
   outcome.detail = std::move(detail);
   return outcome;

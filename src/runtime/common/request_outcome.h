@@ -37,16 +37,16 @@ inline Outcome cancelled() { return refused(Refusal::kTimedOut, "the request was
 // Returns whether a request that this member's replica has refused may wait for a leader. All other
 // refusals go to the caller.
 inline bool is_temporary(const Outcome& outcome) {
-  return outcome.fate == Fate::kRefused &&
-         (outcome.why == Refusal::kNotLeader || outcome.why == Refusal::kTransferring ||
-          outcome.why == Refusal::kNotReady || outcome.why == Refusal::kTimedOut);
+  return outcome.status == OutcomeStatus::kRefused &&
+         (outcome.refusal == Refusal::kNotLeader || outcome.refusal == Refusal::kTransferring ||
+          outcome.refusal == Refusal::kNotReady || outcome.refusal == Refusal::kTimedOut);
 }
 
 // Returns whether every other member would refuse the request as well.
 inline bool is_final_refusal(const Outcome& outcome) {
-  return outcome.fate == Fate::kRefused &&
-         (outcome.why == Refusal::kInvalid || outcome.why == Refusal::kRejected ||
-          outcome.why == Refusal::kForbidden || outcome.why == Refusal::kNeedsUpgrade);
+  return outcome.status == OutcomeStatus::kRefused &&
+         (outcome.refusal == Refusal::kInvalid || outcome.refusal == Refusal::kRejected ||
+          outcome.refusal == Refusal::kForbidden || outcome.refusal == Refusal::kNeedsUpgrade);
 }
 
 // Returns the next configuration. `now` is the configuration that is in effect when the request is

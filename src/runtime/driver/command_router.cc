@@ -178,7 +178,7 @@ std::optional<Outcome> CommandRouter::submit_first(Replica& replica, Queue& queu
     return std::nullopt;
   }
   const auto& why = std::get<Refused>(answer);
-  Outcome refusal = refused(why.why, why.detail, why.leader);
+  Outcome refusal = refused(why.refusal, why.detail, why.leader);
   if (batch.key().route == RequestRoute::kThroughLeader && is_temporary(refusal)) {
     if (auto rejection = gate_.write_rejection_for(replica.id())) {
       refusal = std::move(*rejection);
@@ -366,9 +366,9 @@ void CommandRouter::append_received(Replica& replica, Queue& queue) {
     const auto* refusal = std::get_if<Refused>(&answer);
     if (refusal == nullptr) {
       respond(from, message.number, response_of(std::get<Appended>(answer)));
-    } else if (!message.keeps_order || !is_passing(refusal->why)) {
-      respond(from, message.number, refused(refusal->why, refusal->detail, refusal->leader));
-    } else if (refusal->why == Refusal::kNotReady && deadline <= turn_.now) {
+    } else if (!message.keeps_order || !is_passing(refusal->refusal)) {
+      respond(from, message.number, refused(refusal->refusal, refusal->detail, refusal->leader));
+    } else if (refusal->refusal == Refusal::kNotReady && deadline <= turn_.now) {
       // The core ends a transfer in time, but a membership change can last without a limit.
       respond(from, message.number,
               refused(Refusal::kBusy, "a membership change has not ended in time"));

@@ -140,9 +140,9 @@ class DriverFixture : public ::testing::Test {
 };
 
 inline auto IsRefused(Refusal why) {
-  return ::testing::AllOf(::testing::Field(&Outcome::fate, Fate::kRefused),
-                          ::testing::Field(&Outcome::why, why));
+  return ::testing::AllOf(::testing::Field(&Outcome::status, OutcomeStatus::kRefused),
+                          ::testing::Field(&Outcome::refusal, why));
 }
-inline auto HasFate(Fate fate) { return ::testing::Field(&Outcome::fate, fate); }
+inline auto HasStatus(OutcomeStatus status) { return ::testing::Field(&Outcome::status, status); }
 
 }  // namespace quorate::driver_test

@@ -87,7 +87,7 @@ Outcome GroupLifecycle::outcome_of_repeated_join(GroupId group) const {
 
 void GroupLifecycle::on_remove_group(RemoveGroupTask& task) {
   if (const auto rejection = gate_.rejection_for(task.group)) {
-    task.done(rejection->why == Refusal::kInvalid ? in_transition(task.group) : *rejection);
+    task.done(rejection->refusal == Refusal::kInvalid ? in_transition(task.group) : *rejection);
     return;
   }
   Replica& replica = *groups_.find(task.group);

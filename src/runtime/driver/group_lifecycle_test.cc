@@ -33,7 +33,8 @@ TEST_F(GroupLifecycleTest, ANewGroupRunsOnlyWhenItIsDurableAndIsNotCreatedTwice)
   EXPECT_FALSE(groups_.contains(kOne));
   lifecycle_.on_persisted(kOne, {});
   EXPECT_THAT(run_replicas(), ElementsAre(kOne));
-  EXPECT_THAT(outcomes_, ElementsAre(IsRefused(Refusal::kInvalid), HasFate(Fate::kDone)));
+  EXPECT_THAT(outcomes_,
+              ElementsAre(IsRefused(Refusal::kInvalid), HasStatus(OutcomeStatus::kDone)));
 }
 
 TEST_F(GroupLifecycleTest, AGroupIsNotRemovedWhileThisNodeIsAMember) {

@@ -38,7 +38,7 @@ TEST_F(RaftDriverTest, AFailedDiskStopsAllGroupsAndEndsTheirCreation) {
   inbox_.post(DiskStatus{DiskStatus::DiskState::kBroken, "EIO"});
   driver.work();
   EXPECT_TRUE(driver.find(kOne)->raft().basic_status().stopped);
-  EXPECT_THAT(outcomes_, ElementsAre(HasFate(Fate::kUnknown)));
+  EXPECT_THAT(outcomes_, ElementsAre(HasStatus(OutcomeStatus::kUnknown)));
 }
 
 }  // namespace

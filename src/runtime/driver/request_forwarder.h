@@ -17,7 +17,7 @@ namespace quorate {
 // Returns whether this node repeats a request that another member has refused, because another
 // leader may accept it. A final refusal, or one as busy, goes to the caller.
 inline bool is_temporary_there(const Outcome& outcome) {
-  return outcome.fate == Fate::kRefused && outcome.why != Refusal::kBusy &&
+  return outcome.status == OutcomeStatus::kRefused && outcome.refusal != Refusal::kBusy &&
          !is_final_refusal(outcome);
 }
 

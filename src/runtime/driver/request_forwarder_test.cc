@@ -27,7 +27,7 @@ TEST_F(RequestForwarderTest, ARequestForTheLeaderWaitsUntilALeaderIsKnown) {
   EXPECT_EQ(network_.sent.at(0).channel, Channel::kControl);
   PeerResponse response{network_.last<PeerRequest>().number, done_at({})};
   forwarder_.on_peer_response(kOther, response);
-  EXPECT_THAT(outcomes_, ElementsAre(HasFate(Fate::kDone)));
+  EXPECT_THAT(outcomes_, ElementsAre(HasStatus(OutcomeStatus::kDone)));
 }
 
 TEST_F(RequestForwarderTest, ALostConnectionRepeatsOnlyTheRequestsForTheLeader) {

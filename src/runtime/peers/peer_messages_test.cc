@@ -126,8 +126,8 @@ TEST(PeerMessagesTest, ARequestAndItsResponseAreDecodedAsTheyWereEncoded) {
   EXPECT_EQ(request.group, kGroup);
   EXPECT_EQ(request.body, bytes);
   Outcome outcome;
-  outcome.fate = Fate::kRefused;
-  outcome.why = Refusal::kBusy;
+  outcome.status = OutcomeStatus::kRefused;
+  outcome.refusal = Refusal::kBusy;
   outcome.position = {Index{9}, Term{3}};
   outcome.leader = NodeId{4};
   outcome.result = "some";
@@ -141,7 +141,7 @@ TEST(PeerMessagesTest, ARequestAndItsResponseAreDecodedAsTheyWereEncoded) {
     std::vector<PeerMessage> received;
     EXPECT_FALSE(decode(whole.part(0, size), received).has_value()) << size;
   }
-  outcome.fate = static_cast<Fate>(9);
+  outcome.status = static_cast<OutcomeStatus>(9);
   std::vector<PeerMessage> received;
   EXPECT_FALSE(decode(encode(PeerResponse{1, outcome}), received).has_value());
 }

@@ -17,11 +17,11 @@ class SentRequestsTest : public ::testing::Test {
  protected:
   std::uint64_t add(NodeId to, bool repeatable, GroupId group = {}) {
     return sent_.add(to, group, kNever, repeatable,
-                     [this](const Outcome& outcome) { fates_.push_back(outcome.fate); });
+                     [this](const Outcome& outcome) { fates_.push_back(outcome.status); });
   }
 
   SentRequests sent_{100};
-  std::vector<Fate> fates_;
+  std::vector<OutcomeStatus> fates_;
 };
 
 TEST_F(SentRequestsTest, OnlyTheFirstResponseOfTheReceiverEndsARequest) {
@@ -31,16 +31,16 @@ TEST_F(SentRequestsTest, OnlyTheFirstResponseOfTheReceiverEndsARequest) {
   EXPECT_THAT(fates_, IsEmpty());
   sent_.end(NodeId{2}, number, done_at({}));
   sent_.end(NodeId{2}, number, done_at({}));
-  EXPECT_THAT(fates_, ElementsAre(Fate::kDone));
+  EXPECT_THAT(fates_, ElementsAre(OutcomeStatus::kDone));
 }
 
 TEST_F(SentRequestsTest, ALostConnectionEndsOnlyRepeatableRequests) {
   add(NodeId{2}, false);
   add(NodeId{2}, true);
   sent_.on_connection_lost(NodeId{2});
-  EXPECT_THAT(fates_, ElementsAre(Fate::kRefused));
+  EXPECT_THAT(fates_, ElementsAre(OutcomeStatus::kRefused));
   sent_.expire(kNever);
-  EXPECT_THAT(fates_, ElementsAre(Fate::kRefused, Fate::kUnknown));
+  EXPECT_THAT(fates_, ElementsAre(OutcomeStatus::kRefused, OutcomeStatus::kUnknown));
 }
 
 TEST_F(SentRequestsTest, ANewLeaderEndsOnlyRepeatableRequestsToTheLeaderOfItsGroup) {
@@ -49,7 +49,7 @@ TEST_F(SentRequestsTest, ANewLeaderEndsOnlyRepeatableRequestsToTheLeaderOfItsGro
   add(NodeId{2}, false, GroupId{1});
   add(NodeId{2}, true);
   sent_.on_leader_change(GroupId{1}, NodeId{3});
-  EXPECT_THAT(fates_, ElementsAre(Fate::kRefused));
+  EXPECT_THAT(fates_, ElementsAre(OutcomeStatus::kRefused));
 }
 
 TEST_F(SentRequestsTest, ARequestEndsWhenItsDisconnectedLeaderIsReplaced) {
@@ -60,7 +60,7 @@ TEST_F(SentRequestsTest, ARequestEndsWhenItsDisconnectedLeaderIsReplaced) {
   sent_.on_leader_change(GroupId{1}, NodeId{2});
   EXPECT_THAT(fates_, IsEmpty());
   sent_.on_leader_change(GroupId{1}, NodeId{3});
-  EXPECT_THAT(fates_, ElementsAre(Fate::kUnknown));
+  EXPECT_THAT(fates_, ElementsAre(OutcomeStatus::kUnknown));
 }
 
 TEST_F(SentRequestsTest, ARequestEndsWhenItsSilentLeaderIsReplaced) {
@@ -69,7 +69,7 @@ TEST_F(SentRequestsTest, ARequestEndsWhenItsSilentLeaderIsReplaced) {
   sent_.on_leader_change(GroupId{1}, kNoNode);
   EXPECT_THAT(fates_, IsEmpty());
   sent_.on_leader_change(GroupId{1}, NodeId{3});
-  EXPECT_THAT(fates_, ElementsAre(Fate::kUnknown));
+  EXPECT_THAT(fates_, ElementsAre(OutcomeStatus::kUnknown));
 }
 
 TEST_F(SentRequestsTest, ARequestToALeaderThatHasHandedOverWaitsWhileItsConnectionLasts) {
@@ -78,7 +78,7 @@ TEST_F(SentRequestsTest, ARequestToALeaderThatHasHandedOverWaitsWhileItsConnecti
   sent_.on_leader_change(GroupId{1}, NodeId{3});
   EXPECT_THAT(fates_, IsEmpty());
   sent_.on_connection_lost(NodeId{2});
-  EXPECT_THAT(fates_, ElementsAre(Fate::kUnknown));
+  EXPECT_THAT(fates_, ElementsAre(OutcomeStatus::kUnknown));
 }
 
 }  // namespace

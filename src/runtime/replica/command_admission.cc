@@ -37,8 +37,8 @@ std::optional<Refused> CommandAdmission::raise_version(const Raft& raft, std::ui
     group_version_ = version;
     return std::nullopt;
   }
-  if (refusal->why == Refusal::kChangePending) {
-    refusal->why = Refusal::kNotReady;
+  if (refusal->refusal == Refusal::kChangePending) {
+    refusal->refusal = Refusal::kNotReady;
   }
   return std::move(*refusal);
 }

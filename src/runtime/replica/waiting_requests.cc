@@ -9,7 +9,7 @@ namespace quorate {
 namespace {
 
 Outcome refused(const Refused& refusal) {
-  return refused(refusal.why, refusal.detail, refusal.leader);
+  return refused(refusal.refusal, refusal.detail, refusal.leader);
 }
 
 // Returns a batch of one for an entry that the core has appended on a request.
@@ -55,7 +55,7 @@ void WaitingRequests::handle_answer(Answer& answer, Completion& completion,
       callback(done_at({}), nullptr);
     }
   } else if (auto* refusal = std::get_if<Refused>(&answer.outcome)) {
-    if (end_reason != nullptr && refusal->why == Refusal::kShutDown) {
+    if (end_reason != nullptr && refusal->refusal == Refusal::kShutDown) {
       refusal->detail = *end_reason;
       refusal->leader = kNoNode;  // a stopped replica does not know the current leader
     }

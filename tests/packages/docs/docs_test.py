@@ -250,7 +250,7 @@ def test_every_name_has_a_description(compounds):
 def test_comments_belong_to_the_right_names(compounds):
     said = {name: text for name, _, text in names(compounds)}
     for name, text in {
-            "quorate::Fate::kUnknown": "the request may have taken effect, may still do so, or may never do so",
+            "quorate::OutcomeStatus::kUnknown": "the request may have taken effect, may still do so, or may never do so",
             "common.h::quorate_status::QUORATE_BUSY": "Too many requests are pending",
             "quorate::GroupStatus::committed": "entries up to here are committed, and cannot be lost",
             "quorate::Node": "a member of a cluster"}.items():

@@ -318,7 +318,7 @@ void fixes_a_bug() {
   const auto counter = open<fixed::Counter>(alone_in("fix")).value();
   expect(*counter.propose(Add{-1}).get() == -6);
   expect(counter.propose(fixed::RejectNegativeTotals{}).get().outcome);
-  expect(counter.propose(Add{-1}).get().outcome.why == Refusal::kRejected);
+  expect(counter.propose(Add{-1}).get().outcome.refusal == Refusal::kRejected);
   expect(*counter.propose(Add{1}).get() == 1);
 }
 
@@ -527,7 +527,7 @@ NodeOptions options_in(const std::string& directory) {
 int deposit_one(const Replicated<Savings>& savings) {
   for (;;) {
     const auto total = savings.propose(Deposit{1}).get();
-    if (total.outcome.fate != Fate::kRefused) {
+    if (total.outcome.status != OutcomeStatus::kRefused) {
       expect(total.outcome);
       return *total;
     }

@@ -30,7 +30,7 @@ def test_all_members_have_the_same_times_and_random_numbers_after_kill_9(example
         rows(example, "SELECT * FROM t")
         example.kill(victim)
         survivor = victim % 3 + 1
-        example.ask(survivor, "SELECT 1")  # waits for a leader, because a command to a dead leader has an unknown fate
+        example.ask(survivor, "SELECT 1")  # waits for a leader, because a command to a dead leader has an unknown outcome
         assert example.ask(survivor, insert) == "ok"
         example.start(victim)
     assert example.ask(1, ".snapshot") == "ok"

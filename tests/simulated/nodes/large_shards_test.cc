@@ -141,7 +141,7 @@ TEST_F(LargeShards, ALearnerBecomesAVoterOnlyAfterItsRestoreEvenUnderLoad) {
   run_for(20s);
   ASSERT_EQ(events_[Kind::kSnapshotInstalled], 1);
   EXPECT_EQ(status(kFirst).voters.size(), 2U);
-  EXPECT_EQ(cluster_->await(leader().promote(kThird)).why, Refusal::kNotReady);
+  EXPECT_EQ(cluster_->await(leader().promote(kThird)).refusal, Refusal::kNotReady);
   hanging_.clear();
   run_for(3s);
   EXPECT_EQ(status(kFirst).voters.size(), 3U);
@@ -317,7 +317,7 @@ TEST_F(LargeShards, EachStepOfAReplacementCanBeRepeated) {
   begin();
   lead(kFirst);
   ASSERT_TRUE(cluster_->append("a").done());
-  EXPECT_EQ(remove_replica(kThird).why, Refusal::kInvalid) << "the node is still a member";
+  EXPECT_EQ(remove_replica(kThird).refusal, Refusal::kInvalid) << "the node is still a member";
   ASSERT_TRUE(join(kThird).done());
   EXPECT_EQ(cluster_->read(kThird), "a") << "join() keeps the replica";
 
@@ -332,7 +332,7 @@ TEST_F(LargeShards, EachStepOfAReplacementCanBeRepeated) {
   run_for(3s);
   EXPECT_EQ(cluster_->await(leader().add({kThird, "n3:7000"})).result, "voter");
   EXPECT_TRUE(cluster_->await(leader().promote(kThird)).done());
-  EXPECT_EQ(cluster_->await(leader().add({kThird, "n4:7000"})).why, Refusal::kInvalid);
+  EXPECT_EQ(cluster_->await(leader().add({kThird, "n4:7000"})).refusal, Refusal::kInvalid);
   EXPECT_EQ(cluster_->read(kThird), "a");
 }
 
@@ -368,8 +368,8 @@ TEST_F(LargeShards, ARemovalThatIsNotCommittedIsNoReachedGoal) {
   machine(kSecond).pause();
   const auto first = leader().remove(kThird);
   const Outcome repeated = cluster_->await(leader().remove(kThird));
-  EXPECT_EQ(repeated.why, Refusal::kChangePending);
-  EXPECT_EQ(remove_replica(kThird).why, Refusal::kNotReady);
+  EXPECT_EQ(repeated.refusal, Refusal::kChangePending);
+  EXPECT_EQ(remove_replica(kThird).refusal, Refusal::kNotReady);
 }
 
 // ---- Random faults
@@ -413,7 +413,7 @@ class BrokenShardUnderFaults : public LargeShards, public ::testing::WithParamIn
     }
     cluster_->run_until(
         [&] { return *outcome || !machine(id).up() || machine(id).life() != life; });
-    EXPECT_FALSE(*outcome && (*outcome)->why == Refusal::kInvalid) << describe(**outcome);
+    EXPECT_FALSE(*outcome && (*outcome)->refusal == Refusal::kInvalid) << describe(**outcome);
     return *outcome && (*outcome)->done();
   }
   bool run_at_leader(const std::function<Future<Outcome>(const Group&)>& call) {

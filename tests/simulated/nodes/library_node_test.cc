@@ -57,14 +57,14 @@ TEST(LibraryNodes, AWaitEndsAtItsDeadlineByCancellationOrWithoutAMajority) {
   const auto cancelled = cluster.wait_for(NodeId{1}, "never", {.cancel = source.get_token()});
   const auto cut_off = cluster.wait_for(NodeId{1}, "never");
   const Instant began = cluster.world.now();
-  EXPECT_EQ(cluster.await(cluster.wait_for(NodeId{1}, "never", {.deadline = 12s})).why,
+  EXPECT_EQ(cluster.await(cluster.wait_for(NodeId{1}, "never", {.deadline = 12s})).refusal,
             Refusal::kTimedOut);
   EXPECT_EQ(std::chrono::round<std::chrono::seconds>(cluster.world.now() - began), 12s);
   source.request_stop();
   EXPECT_EQ(cluster.await(cancelled).detail, "the request was cancelled");
   cluster.machine(NodeId{2}).crash();
   cluster.machine(NodeId{3}).crash();
-  EXPECT_EQ(cluster.await(cut_off).fate, Fate::kRefused);
+  EXPECT_EQ(cluster.await(cut_off).status, OutcomeStatus::kRefused);
 }
 
 TEST(LibraryNodes, AStalledLeaderHandsOver) {
@@ -152,13 +152,13 @@ TEST(LibraryNodes, ATransferWithoutATargetChoosesAResponsiveVoter) {
   std::erase(others, first);
   cluster.machine(others[0]).kill();
   ASSERT_TRUE(cluster.append("a").done());
-  EXPECT_EQ(cluster.await(cluster.group(first).transfer(kNoNode)).why, Refusal::kInvalid);
-  EXPECT_EQ(cluster.transfer_to_best_successor(others[1]).why, Refusal::kNotLeader);
+  EXPECT_EQ(cluster.await(cluster.group(first).transfer(kNoNode)).refusal, Refusal::kInvalid);
+  EXPECT_EQ(cluster.transfer_to_best_successor(others[1]).refusal, Refusal::kNotLeader);
   EXPECT_TRUE(cluster.transfer_to_best_successor(first).done());
   cluster.run_until([&] { return cluster.last_leader == others[1]; });
   cluster.machine(first).kill();
   cluster.world.run_for(50ms);
-  EXPECT_EQ(cluster.transfer_to_best_successor(others[1]).why, Refusal::kNotReady);
+  EXPECT_EQ(cluster.transfer_to_best_successor(others[1]).refusal, Refusal::kNotReady);
 }
 
 // ---- Versions and timers of typed state machines
@@ -279,7 +279,7 @@ class TypedNodes : public ::testing::Test {
   }
   int add_one(unsigned node) { return *detail::decode_response<int>(propose(node, AddOne{})); }
   static void expect_lagging(const Outcome& outcome, const char* text) {
-    EXPECT_EQ(outcome.why, Refusal::kNeedsUpgrade) << describe(outcome);
+    EXPECT_EQ(outcome.refusal, Refusal::kNeedsUpgrade) << describe(outcome);
     EXPECT_THAT(outcome.detail, HasSubstr(text));
   }
   Node::Machines prepare(NodeId id, NodeOptions& options, env::Files& files) {
@@ -368,7 +368,7 @@ TEST_F(TypedNodes, AnOldProgramDoesNotStartAfterTheFirstNewCommand) {
 TEST_F(TypedNodes, ANewCommandThatIsLostWithItsLeaderDoesNotRaiseTheVersion) {
   upgrade_all();
   cluster_.world.network().isolate(machine(1));
-  EXPECT_EQ(propose(1, DoubleNow{}).fate, Fate::kUnknown);
+  EXPECT_EQ(propose(1, DoubleNow{}).status, OutcomeStatus::kUnknown);
   EXPECT_EQ(status(1).version, 2U);
   restart(3, 1);
   cluster_.world.network().heal();

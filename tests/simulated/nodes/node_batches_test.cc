@@ -1,4 +1,4 @@
-// Tests the order of pipelined commands, and batches whose commands have different fates.
+// Tests the order of pipelined commands, and batches whose commands have different outcomes.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -73,10 +73,10 @@ class NodeBatches : public quorate::testing::SimulatedNodes {
       pipelined_ += number;
     }
   }
-  std::vector<Fate> fates() {
-    std::vector<Fate> all;
+  std::vector<OutcomeStatus> statuses() {
+    std::vector<OutcomeStatus> all;
     for (const Answer& answer : answers_) {
-      all.push_back(fate_of(answer));
+      all.push_back(status_in(answer));
     }
     return all;
   }
@@ -95,7 +95,7 @@ TEST_F(NodeBatches, HandoversNeitherRefuseNorReorderPipelinedCommands) {
     world.run_for(100ms);
     ASSERT_EQ(leader(), to);
   }
-  EXPECT_THAT(fates(), Each(Fate::kDone));
+  EXPECT_THAT(statuses(), Each(OutcomeStatus::kDone));
   EXPECT_EQ(get(0, "a"), pipelined_);
 }
 
@@ -107,7 +107,7 @@ TEST_F(NodeBatches, ALeaderThatStopsCostsNoPipelinedCommand) {
     pipeline(client, 5ms);
     node(stopped).stop([&] { world.after(1us, [&] { machine(stopped).kill(); }); });
     pipeline(client, 40ms);
-    ASSERT_THAT(fates(), Each(Fate::kDone));
+    ASSERT_THAT(statuses(), Each(OutcomeStatus::kDone));
     ASSERT_FALSE(up(stopped));
     start(stopped);
     world.run_for(1s);
@@ -121,7 +121,7 @@ TEST_F(NodeBatches, ATransferThatFailsNeitherRefusesNorReordersPipelinedCommands
   machine(third(first, client)).pause();
   node(first).transfer(kGroup, NodeId{third(first, client) + 1}, [](const Outcome&) {});
   pipeline(client, core_options().transfer_timeout + 50ms);
-  EXPECT_THAT(fates(), Each(Fate::kDone));
+  EXPECT_THAT(statuses(), Each(OutcomeStatus::kDone));
   EXPECT_EQ(get(client, "a"), pipelined_);
   machine(third(first, client)).resume();
 }
@@ -140,7 +140,7 @@ TEST_F(NodeBatches, AfterASilentFailureTheNewLeaderTakesCommandsAtOnce) {
   }
   const Instant began = world.now();
   append(*elected, "y");
-  EXPECT_EQ(fate_of(answers_.back()), Fate::kDone);
+  EXPECT_EQ(status_in(answers_.back()), OutcomeStatus::kDone);
   EXPECT_LT(world.now() - began, 50ms);
   machine(first).resume();
 }
@@ -154,7 +154,7 @@ TEST_F(NodeBatches, ACommandForASilentLeaderEndsAtTheElectionAndIsNotRepeated) {
   }
   ASSERT_TRUE(world.run_until([&] { return leader() != first; }, kWaitTimeout));
   const Instant elected = world.now();
-  EXPECT_THAT(fates(), Each(Fate::kUnknown));
+  EXPECT_THAT(statuses(), Each(OutcomeStatus::kUnknown));
   EXPECT_LT(world.now() - elected, 50ms);
   machine(first).resume();
   EXPECT_EQ(get(first, "a"), "");
@@ -165,8 +165,9 @@ TEST_F(NodeBatches, AStateMachineThatFailsInTheMiddleOfABatchLeavesTheRestUnknow
   for (const char* text : {"a", "!rejected", "c", "poison", "e"}) {
     append(first, text);
   }
-  EXPECT_THAT(fates(), ElementsAre(Fate::kDone, Fate::kRefused, Fate::kUnknown, Fate::kUnknown,
-                                   Fate::kUnknown));
+  EXPECT_THAT(statuses(),
+              ElementsAre(OutcomeStatus::kDone, OutcomeStatus::kRefused, OutcomeStatus::kUnknown,
+                          OutcomeStatus::kUnknown, OutcomeStatus::kUnknown));
   for (std::size_t place = 0; place < answers_.size(); ++place) {
     EXPECT_EQ((*answers_[place])->position.index, (*answers_[0])->position.index + place);
   }
@@ -190,19 +191,20 @@ TEST_F(OneEntryAtATime, ANewLeaderKeepsOnlyTheBeginningOfABatch) {
   for (const char letter : letters) {
     append(first, {letter});
   }
-  ASSERT_EQ(fate_of(answers_.front()), Fate::kDone);
+  ASSERT_EQ(status_in(answers_.front()), OutcomeStatus::kDone);
   machine(first).pause();
   world.run_for(2s);
   for (std::size_t i = 0; i < letters.size(); ++i) {
-    ASSERT_EQ(fate_of(put(other_than(first), "b", "1", RequestRoute::kThroughLeader)), Fate::kDone);
+    ASSERT_EQ(status_in(put(other_than(first), "b", "1", RequestRoute::kThroughLeader)),
+              OutcomeStatus::kDone);
   }
   machine(first).resume();
   const std::string kept = get(other_than(first), "a");
   ASSERT_LT(kept.size(), letters.size());
   EXPECT_EQ(kept, letters.substr(0, kept.size()));
-  std::vector<Fate> expected(kept.size(), Fate::kDone);
-  expected.resize(letters.size(), Fate::kFailed);
-  EXPECT_EQ(fates(), expected);
+  std::vector<OutcomeStatus> expected(kept.size(), OutcomeStatus::kDone);
+  expected.resize(letters.size(), OutcomeStatus::kFailed);
+  EXPECT_EQ(statuses(), expected);
 }
 
 // The leader has room for two uncommitted commands of 1,000 bytes.
@@ -224,8 +226,9 @@ TEST_F(SmallLog, AFullLogRefusesTheRestOfABatch) {
     for (const char letter : {'a', 'b', 'c', 'd'}) {
       append(i, std::string(1000, letter));
     }
-    EXPECT_THAT(fates(), ElementsAre(Fate::kDone, Fate::kDone, Fate::kRefused, Fate::kRefused));
-    EXPECT_EQ((*answers_.back())->why, Refusal::kBusy);
+    EXPECT_THAT(statuses(), ElementsAre(OutcomeStatus::kDone, OutcomeStatus::kDone,
+                                        OutcomeStatus::kRefused, OutcomeStatus::kRefused));
+    EXPECT_EQ((*answers_.back())->refusal, Refusal::kBusy);
     expected += std::string(1000, 'a') + std::string(1000, 'b');
     EXPECT_EQ(get(i, "a"), expected);
   }

@@ -106,7 +106,7 @@ class GroupsWithBudgets : public SimulatedNodes {
       counts_[group] += "x";
     }
     for (const Answer& answer : answers) {
-      ASSERT_EQ(fate_of(answer), Fate::kDone);
+      ASSERT_EQ(status_in(answer), OutcomeStatus::kDone);
     }
   }
   void write_rounds(int rounds, std::uint64_t first = 1, std::uint64_t last = kGroups) {
@@ -236,7 +236,7 @@ TEST_F(NodeLogBudget, AStuckGroupWithManySmallEntriesKeepsOnlyItsOwnEntries) {
   for (int i = 0; i < 2000; ++i) {
     last = propose(1, simenv::Registers::command(sim::Act::kPut, "k", ""));
   }
-  ASSERT_EQ(fate_of(last), Fate::kDone);
+  ASSERT_EQ(status_in(last), OutcomeStatus::kDone);
   write_rounds(kManyRounds, 2);
   expect_budget_and_recovery();
 }
@@ -286,7 +286,7 @@ class NodePeerWindows : public GroupsWithBudgets {
     for (std::uint64_t group = 1; group <= kGroups; ++group) {
       auto answer = std::make_shared<std::optional<Outcome>>();
       node(0).snapshot(GroupId{group}, [answer](const Outcome& outcome) { *answer = outcome; });
-      ASSERT_EQ(fate_of(answer), Fate::kDone);
+      ASSERT_EQ(status_in(answer), OutcomeStatus::kDone);
     }
   }
 
@@ -440,9 +440,9 @@ TEST_F(GroupsWithBudgets, LeadersShareTheLimitForUncommittedCommands) {
   world.run_for(1ms);
   machine(1).hang_disk(false);
   machine(2).hang_disk(false);
-  EXPECT_EQ(fate_of(of_idle_group), Fate::kDone);
+  EXPECT_EQ(status_in(of_idle_group), OutcomeStatus::kDone);
   const auto accepted = static_cast<std::size_t>(std::ranges::count_if(
-      answers, [&](const Answer& answer) { return fate_of(answer) == Fate::kDone; }));
+      answers, [&](const Answer& answer) { return status_in(answer) == OutcomeStatus::kDone; }));
   EXPECT_GE(accepted, kFitting);
   EXPECT_LE(accepted, kFitting + kGroups);
 }

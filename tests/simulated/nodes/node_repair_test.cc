@@ -241,12 +241,12 @@ TEST_F(NodeRepair, Rule12AReplicaWithAnUnidentifiedLossDoesNotVoteUntilItHasCaug
   Members alone;
   alone.set({NodeId{victim + 1}, {"n", 1}, false});
   // Meanwhile, the replica of a new group may start, because it has lost nothing.
-  EXPECT_EQ(fate_of(begin(victim, GroupId{8}, alone)), Fate::kDone);
+  EXPECT_EQ(status_in(begin(victim, GroupId{8}, alone)), OutcomeStatus::kDone);
   world.run_for(1s);
   EXPECT_GT(term_of(victim, GroupId{8}), Term{});
   machine(victim).crash(Survival::kNone);
   start(victim);
-  EXPECT_EQ(fate_of(begin(victim, GroupId{8}, alone)), Fate::kRefused) << "it is there";
+  EXPECT_EQ(status_in(begin(victim, GroupId{8}, alone)), OutcomeStatus::kRefused) << "it is there";
   EXPECT_GT(term_of(victim, GroupId{8}), Term{});
   start(other);
   put_until_done("after", "1");
@@ -265,12 +265,13 @@ TEST_F(NodeRepair, Rule12AReplicaWithAnUnidentifiedLossDoesNotVoteUntilItHasCaug
 TEST_F(NodeRepair, Rule12AReplicaThatHasNeverReceivedAnythingStartsInSpiteOfALoss) {
   write_some();
   const std::size_t victim = other_than(leader());
-  EXPECT_EQ(fate_of(join(victim, GroupId{8})), Fate::kDone);
+  EXPECT_EQ(status_in(join(victim, GroupId{8})), OutcomeStatus::kDone);
   world.run_for(1s);
   machine(victim).crash(Survival::kNone);
   lose_what_nobody_can_name(victim);
   start(victim);
-  EXPECT_EQ(fate_of(join(victim, GroupId{9})), Fate::kDone) << "nor has one that joins now";
+  EXPECT_EQ(status_in(join(victim, GroupId{9})), OutcomeStatus::kDone)
+      << "nor has one that joins now";
   EXPECT_EQ(get(victim, "k2"), std::string(300, 'C'));
   EXPECT_EQ(times_noted("the log is repaired"), 1U);
   EXPECT_EQ(term_of(victim, GroupId{8}), Term{});
@@ -283,11 +284,11 @@ TEST_F(NodeRepair, Rule12AFormerSingleMemberIsRepairedByMembersThatJoinedLater) 
   const std::size_t first = leader();
   Members alone;
   alone.set({NodeId{first + 1}, {"n" + std::to_string(first + 1), 7000}, false});
-  EXPECT_EQ(fate_of(begin(first, grown, alone)), Fate::kDone);
+  EXPECT_EQ(status_in(begin(first, grown, alone)), OutcomeStatus::kDone);
   world.run_for(1s);
   for (std::size_t i = 0; i < kCount; ++i) {
     if (i != first) {
-      EXPECT_EQ(fate_of(join(i, grown)), Fate::kDone);
+      EXPECT_EQ(status_in(join(i, grown)), OutcomeStatus::kDone);
     }
   }
   put_until_done("a page", std::string(4096, 'p'));
@@ -296,7 +297,7 @@ TEST_F(NodeRepair, Rule12AFormerSingleMemberIsRepairedByMembersThatJoinedLater) 
   node(first).change(
       grown, [all](const Configuration& /*now*/) { return all; },
       [changed](const Outcome& outcome) { *changed = outcome; });
-  EXPECT_EQ(fate_of(changed), Fate::kDone);
+  EXPECT_EQ(status_in(changed), OutcomeStatus::kDone);
   put_until_done("another page", std::string(4096, 'q'));
   write_some();
   const Term before = term_of(first, grown);
@@ -367,7 +368,7 @@ TEST_F(NodeRepairOfARunningLeader, ASnapshotReplacesACorruptEntryThatOthersHaveC
   node(third(first, behind)).snapshot(kGroup, [answer](const Outcome& outcome) {
     *answer = outcome;
   });
-  ASSERT_EQ(fate_of(answer), Fate::kDone);
+  ASSERT_EQ(status_in(answer), OutcomeStatus::kDone);
   world.run_for(100ms);
   damage_value(first, std::string(300, 'd'));
   start(behind);
@@ -390,7 +391,7 @@ TEST_F(NodeRepairOfARunningLeader, ACorruptEntryThatTheSnapshotContainsDoesNotPr
   const std::size_t victim = other_than(leader());
   const auto answer = std::make_shared<std::optional<Outcome>>();
   node(victim).snapshot(kGroup, [answer](const Outcome& outcome) { *answer = outcome; });
-  ASSERT_EQ(fate_of(answer), Fate::kDone);
+  ASSERT_EQ(status_in(answer), OutcomeStatus::kDone);
   world.run_for(100ms);
   machine(victim).crash(Survival::kNone);
   damage_value(victim, std::string(300, 'T'));  // the newest value
@@ -427,7 +428,7 @@ TEST_F(NodeRepairOfARunningLeader, ALeaderWhoseStateMachineNeedsALostPageTransfe
   const auto answer = std::make_shared<std::optional<Outcome>>();
   node(first).transfer(kGroup, NodeId{victim + 1},
                        [answer](const Outcome& outcome) { *answer = outcome; });
-  ASSERT_EQ(fate_of(answer), Fate::kDone);
+  ASSERT_EQ(status_in(answer), OutcomeStatus::kDone);
   world.run_for(2s);
   EXPECT_NE(leader(), victim);
 }
@@ -441,7 +442,7 @@ TEST_F(NodeRepairOfARunningLeader,
   for (const std::size_t other : {other_than(victim), third(victim, other_than(victim))}) {
     const auto answer = std::make_shared<std::optional<Outcome>>();
     node(other).snapshot(kGroup, [answer](const Outcome& outcome) { *answer = outcome; });
-    ASSERT_EQ(fate_of(answer), Fate::kDone);
+    ASSERT_EQ(status_in(answer), OutcomeStatus::kDone);
   }
   const std::size_t away = other_than(victim);
   machine(away).crash(Survival::kNone);
@@ -482,7 +483,7 @@ class NodeRepairOfUncommittedEntries : public NodeRepair {
     node(i).change(
         group, [configuration](const Configuration& /*now*/) { return configuration; },
         [answer](const Outcome& outcome) { *answer = outcome; });
-    ASSERT_EQ(fate_of(answer), Fate::kDone);
+    ASSERT_EQ(status_in(answer), OutcomeStatus::kDone);
     world.run_for(1s);
   }
   void disconnect(std::size_t a, std::size_t b) {
@@ -567,9 +568,9 @@ TEST_F(NodeRepairOfUncommittedEntries, AFormerSingleVoterIsRepairedLikeAnyOther)
   const std::size_t first = leader();
   Members alone;
   alone.set(location(first));
-  EXPECT_EQ(fate_of(begin(first, grown, alone)), Fate::kDone);
+  EXPECT_EQ(status_in(begin(first, grown, alone)), OutcomeStatus::kDone);
   for (const std::size_t other : {other_than(first), third(first, other_than(first))}) {
-    EXPECT_EQ(fate_of(join(other, grown)), Fate::kDone);
+    EXPECT_EQ(status_in(join(other, grown)), OutcomeStatus::kDone);
   }
   world.run_for(1s);
   change(first, grown, voters({0, 1, 2}));
@@ -593,7 +594,7 @@ TEST_F(NodeRepairOfUncommittedEntries, AMemberThatTheReplicaDoesNotKnowHelpsToo)
   if (leader() != unknown) {
     node(leader()).transfer(kGroup, location(unknown).id,
                             [led](const Outcome& outcome) { *led = outcome; });
-    EXPECT_EQ(fate_of(led), Fate::kDone);
+    EXPECT_EQ(status_in(led), OutcomeStatus::kDone);
   }
   world.network().heal();
   disconnect(victim, known);
@@ -607,7 +608,7 @@ TEST_F(NodeRepairOfUncommittedEntries, TheErrorForAnUnrepairableLogAdvisesToRepl
   const std::size_t victim = leader();
   Members alone;
   alone.set(location(victim));
-  ASSERT_EQ(fate_of(begin(victim, group, alone)), Fate::kDone);
+  ASSERT_EQ(status_in(begin(victim, group, alone)), OutcomeStatus::kDone);
   world.run_for(1s);
   append_three(victim, group);
   machine(victim).crash(Survival::kAll);

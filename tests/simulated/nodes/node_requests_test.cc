@@ -27,14 +27,15 @@ TEST_F(NodeRequests, ACommandGivenToAnyMemberIsDoneWhenThatMemberHasAppliedIt) {
     early.push_back(put(i, "early", std::to_string(i), RequestRoute::kThroughLeader));
   }
   for (const Answer& answer : early) {
-    EXPECT_EQ(fate_of(answer), Fate::kDone);
+    EXPECT_EQ(status_in(answer), OutcomeStatus::kDone);
   }
   const std::size_t first = leader();
   for (std::size_t i = 0; i < kCount; ++i) {
     const std::string value = std::to_string(i);
-    EXPECT_EQ(fate_of(put(i, "a", value)), i == first ? Fate::kDone : Fate::kRefused);
+    EXPECT_EQ(status_in(put(i, "a", value)),
+              i == first ? OutcomeStatus::kDone : OutcomeStatus::kRefused);
     const Answer answer = put(i, "a", value, RequestRoute::kThroughLeader);
-    ASSERT_EQ(fate_of(answer), Fate::kDone);
+    ASSERT_EQ(status_in(answer), OutcomeStatus::kDone);
     EXPECT_GT((*answer)->position.index, Index{});
     EXPECT_EQ(get(i, "a", ReadKind::kLocal), value);
   }
@@ -88,8 +89,8 @@ TEST_F(NodeRequests, WithoutALeaderRequestsAreRefusedAtTheirDeadline) {
                   [read](const Outcome& outcome, StateMachine*) { *read = outcome; });
   world.run_for(4s);
   EXPECT_FALSE(command->has_value() || read->has_value());
-  EXPECT_EQ(fate_of(command), Fate::kRefused);
-  EXPECT_EQ(fate_of(read), Fate::kRefused);
+  EXPECT_EQ(status_in(command), OutcomeStatus::kRefused);
+  EXPECT_EQ(status_in(read), OutcomeStatus::kRefused);
   start(first);
   EXPECT_EQ(get(last, "a"), "1");
 }
@@ -103,7 +104,7 @@ TEST_F(NodeRequests, ACommandThatWasSentToALeaderThatVanishesIsUnknown) {
   const Answer command = put(asked, "a", "2", RequestRoute::kThroughLeader);
   ASSERT_TRUE(
       world.run_until([&] { return is_leader(asked) || is_leader(third(first, asked)); }, 20s));
-  EXPECT_EQ(fate_of(command), Fate::kUnknown);
+  EXPECT_EQ(status_in(command), OutcomeStatus::kUnknown);
   EXPECT_EQ(get(asked, "a"), "1");
   machine(first).resume();
 }
@@ -116,12 +117,13 @@ TEST_F(NodeRequests, ALeaderWithAFullDiskAppendsTheCommandsOfOtherMembers) {
   machine(first).disk().set_quota(machine(first).disk().used_bytes());
   const std::string value(2000, 'x');
   while (!noted("the disk is full")) {
-    ASSERT_EQ(fate_of(put(other_than(first), "a", value, RequestRoute::kThroughLeader)),
-              Fate::kDone);
+    ASSERT_EQ(status_in(put(other_than(first), "a", value, RequestRoute::kThroughLeader)),
+              OutcomeStatus::kDone);
   }
   ASSERT_TRUE(is_leader(first));
-  EXPECT_EQ(fate_of(put(first, "a", "2", RequestRoute::kThroughLeader)), Fate::kRefused);
-  EXPECT_EQ(fate_of(put(other_than(first), "a", "3", RequestRoute::kThroughLeader)), Fate::kDone);
+  EXPECT_EQ(status_in(put(first, "a", "2", RequestRoute::kThroughLeader)), OutcomeStatus::kRefused);
+  EXPECT_EQ(status_in(put(other_than(first), "a", "3", RequestRoute::kThroughLeader)),
+            OutcomeStatus::kDone);
   EXPECT_TRUE(is_leader(first));
 }
 
@@ -137,12 +139,12 @@ TEST_F(NodeRequests, TheSizeOfTheCommandsThatWaitForALeaderIsLimited) {
     world.run_for(1ms);
   }
   const auto is_busy = [](const Answer& answer) {
-    return answer->has_value() && (*answer)->why == Refusal::kBusy;
+    return answer->has_value() && (*answer)->refusal == Refusal::kBusy;
   };
   EXPECT_EQ(std::ranges::count_if(answers, is_busy), 80 - 64);
   start(other_than(left));
-  EXPECT_EQ(fate_of(answers.front()), Fate::kDone);
-  EXPECT_EQ(fate_of(put(left, "a", "2", RequestRoute::kThroughLeader)), Fate::kDone);
+  EXPECT_EQ(status_in(answers.front()), OutcomeStatus::kDone);
+  EXPECT_EQ(status_in(put(left, "a", "2", RequestRoute::kThroughLeader)), OutcomeStatus::kDone);
 }
 
 // ---- Requests between members
@@ -165,7 +167,7 @@ class PeerRequestsTest : public NodeRequests {
   }
   auto hear() {
     return [this](const Outcome& outcome, const std::vector<std::uint64_t>& response) {
-      heard_.emplace_back(describe(outcome.fate));
+      heard_.emplace_back(describe(outcome.status));
       numbers_ = response;
     };
   }

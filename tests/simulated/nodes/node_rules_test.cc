@@ -36,7 +36,7 @@ class NodeRules : public quorate::testing::SimulatedNodes {
     };
     const auto answer = std::make_shared<std::optional<Outcome>>();
     node(preferred).change(kGroup, revise, [answer](const Outcome& outcome) { *answer = outcome; });
-    EXPECT_EQ(fate_of(answer), Fate::kDone);
+    EXPECT_EQ(status_in(answer), OutcomeStatus::kDone);
     wait_for_idle_disks();
     return preferred;
   }
@@ -90,7 +90,7 @@ TEST_F(NodeRules, Rule01AnEntryCommitsOnlyWhenItIsDurableOnAQuorum) {
   world.run_for(500ms);
   EXPECT_FALSE(answer->has_value()) << describe(**answer);
   machine(second).hang_disk(false);
-  EXPECT_EQ(fate_of(answer), Fate::kDone);
+  EXPECT_EQ(status_in(answer), OutcomeStatus::kDone);
 }
 
 // The leader counts its own copy of an entry only when it is durable.
@@ -105,7 +105,7 @@ TEST_F(NodeRules, Rule03TheLeaderCountsItsOwnCopyOnlyWhenItIsDurable) {
   world.run_for(500ms);
   EXPECT_FALSE(answer->has_value()) << describe(**answer);
   machine(first).hang_disk(false);
-  EXPECT_EQ(fate_of(answer), Fate::kDone);
+  EXPECT_EQ(status_in(answer), OutcomeStatus::kDone);
 }
 
 TEST_F(NodeRules, Rule05AReadAtAFollowerReturnsAllEarlierWrites) {
@@ -171,7 +171,7 @@ TEST_F(NodeRules, Rule10ACommandThatAnotherLeaderHasReplacedHasFailed) {
       kWaitTimeout));
   put_until_done("a", "2");
   world.network().heal();
-  EXPECT_EQ(fate_of(answer), Fate::kFailed);
+  EXPECT_EQ(status_in(answer), OutcomeStatus::kFailed);
   EXPECT_EQ(get(first, "a"), "2");
 }
 
@@ -183,7 +183,7 @@ TEST_F(NodeRules, Rule10TheOutcomeIsUnknownIfTheDiskFailsBeforeACommandCommits) 
   const Answer answer = put(first, "a", "2");
   machine(first).disk().inject({.call = simenv::Call::kSync, .path = ".log"});
   ASSERT_TRUE(world.run_until([&] { return answer->has_value(); }, 1s)) << "said at once";
-  EXPECT_EQ((*answer)->fate, Fate::kUnknown);
+  EXPECT_EQ((*answer)->status, OutcomeStatus::kUnknown);
   EXPECT_THAT((*answer)->detail, ::testing::HasSubstr("the disk of this node has failed"));
 }
 
@@ -192,10 +192,10 @@ TEST_F(NodeRules, Rule11ANodeWithAFailedSyncAcknowledgesNothingAndTheOthersConti
   const std::size_t first = leader();
   machine(first).disk().inject({.call = simenv::Call::kSync, .path = ".log"});
   const Answer answer = put(first, "a", "2");
-  EXPECT_NE(fate_of(answer), Fate::kDone);
+  EXPECT_NE(status_in(answer), OutcomeStatus::kDone);
   world.run_for(2s);
   const Answer later = put(first, "a", "3");
-  EXPECT_NE(fate_of(later), Fate::kDone) << "it would sync now, and is not asked again";
+  EXPECT_NE(status_in(later), OutcomeStatus::kDone) << "it would sync now, and is not asked again";
   machine(first).crash(Survival::kNone);
   put_until_done("a", "4");
   machine(first).start();
@@ -209,12 +209,12 @@ TEST_F(NodeRules, Rule11ANodeWithAFullDiskContinuesWhenThereIsSpace) {
   for (std::size_t i = 0; i < kCount; ++i) {
     machine(i).disk().set_quota(machine(i).disk().used_bytes());
   }
-  Fate last = Fate::kDone;
+  OutcomeStatus last = OutcomeStatus::kDone;
   int done = 0;
-  for (; last == Fate::kDone && done < 1000; ++done) {
-    last = fate_of(put(leader(), "k" + std::to_string(done), std::string(2000, 'x')));
+  for (; last == OutcomeStatus::kDone && done < 1000; ++done) {
+    last = status_in(put(leader(), "k" + std::to_string(done), std::string(2000, 'x')));
   }
-  EXPECT_NE(last, Fate::kDone);
+  EXPECT_NE(last, OutcomeStatus::kDone);
   EXPECT_TRUE(noted("the disk is full"));
   for (std::size_t i = 0; i < kCount; ++i) {
     machine(i).disk().set_quota(0);
@@ -235,9 +235,9 @@ TEST_F(NodeRules, TheSizeOfAllWaitingCommandsIsLimited) {
   }
   const auto reported = [](const Answer& answer) { return answer->has_value(); };
   EXPECT_EQ(std::ranges::count_if(answers, reported), 80 - 64);
-  EXPECT_EQ((*answers.back())->why, Refusal::kBusy);
+  EXPECT_EQ((*answers.back())->refusal, Refusal::kBusy);
   for (const Answer& answer : answers) {
-    fate_of(answer);
+    status_in(answer);
   }
   put_until_done("a", "2");
 }
@@ -250,7 +250,7 @@ TEST_F(NodeRules, TheNumberOfReadsThatWaitForTheStateMachineIsLimited) {
   std::size_t done = 0;
   std::size_t busy = 0;
   const ResultCallback query = [&](const Outcome& outcome, StateMachine* /*machine*/) {
-    if (outcome.fate != Fate::kDone) {
+    if (outcome.status != OutcomeStatus::kDone) {
       ++busy;
       return;
     }
@@ -286,7 +286,9 @@ TEST_F(NodeRules, TheNumberOfCommandsThatWaitForTheStateMachineIsLimited) {
     node(hung).propose(
         kGroup, command.text(), RequestRoute::kThisMember, [&](const Outcome& outcome) {
           ++answered;
-          busy += outcome.fate == Fate::kRefused && outcome.why == Refusal::kBusy ? 1 : 0;
+          busy += outcome.status == OutcomeStatus::kRefused && outcome.refusal == Refusal::kBusy
+                      ? 1
+                      : 0;
         });
     if (i % 10'000 == 0) {
       world.run_for(10ms);
@@ -314,8 +316,8 @@ TEST_F(NodeRules, TheNumberOfReadsThatWaitForEntriesIsLimited) {
   std::size_t done = 0;
   for (std::size_t i = 0; i < kAsked; ++i) {
     const auto query = [&](const Outcome& outcome, StateMachine*) {
-      done += outcome.fate == Fate::kDone ? 1 : 0;
-      busy += outcome.why == Refusal::kBusy ? 1 : 0;
+      done += outcome.status == OutcomeStatus::kDone ? 1 : 0;
+      busy += outcome.refusal == Refusal::kBusy ? 1 : 0;
     };
     node(hung).read(kGroup, ReadKind::kLinearizable, RequestRoute::kThisMember, query);
     if (i % 1'000 == 0) {
@@ -404,7 +406,7 @@ TEST_F(NodeRules, Rule13ANodeWhoseCommittedEntriesTheLeaderContradictsServesNoth
   EXPECT_FALSE(noted("invalid message"));
   EXPECT_TRUE(get(first, "a").starts_with("refused"));
   EXPECT_TRUE(get(first, "a", ReadKind::kLocal).starts_with("refused"));
-  EXPECT_EQ(fate_of(put(first, "a", "3", RequestRoute::kThroughLeader)), Fate::kRefused);
+  EXPECT_EQ(status_in(put(first, "a", "3", RequestRoute::kThroughLeader)), OutcomeStatus::kRefused);
   EXPECT_EQ(get(absent, "a"), "2");
 }
 
@@ -616,8 +618,8 @@ TEST_F(NodeWithFakePeers, Rule15AFailedAssertionStopsOnlyTheReplicaOfOneGroup) {
   say(NodeId{3}, 50);
   EXPECT_THAT(notes_, ::testing::HasSubstr("a bug has stopped this replica"));
   EXPECT_THAT(notes_, ::testing::HasSubstr("two leaders in one term: 2 and 3"));
-  EXPECT_EQ(put(GroupId{1}).why, Refusal::kInternalError);
-  EXPECT_EQ(put(GroupId{2}).fate, Fate::kDone);
+  EXPECT_EQ(put(GroupId{1}).refusal, Refusal::kInternalError);
+  EXPECT_EQ(put(GroupId{2}).status, OutcomeStatus::kDone);
 }
 
 // A node must ignore messages that another node sends in the name of a third one.

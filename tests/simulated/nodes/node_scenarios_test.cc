@@ -52,10 +52,10 @@ TEST_F(NodeScenarios, Scenario06AllNodesHaveTheSameStateAfterTransfersOfLeadersh
     const auto moved = std::make_shared<std::optional<Outcome>>();
     node(from).transfer(kGroup, NodeId{other_than(from) + 1},
                         [moved](const Outcome& outcome) { *moved = outcome; });
-    fate_of(moved);  // the transfer may fail
+    status_in(moved);  // the transfer may fail
   }
   for (const Answer& answer : answers) {
-    fate_of(answer);
+    status_in(answer);
   }
   const std::string all = get(0, "a");
   EXPECT_EQ(get(1, "a"), all);
@@ -75,7 +75,7 @@ TEST_F(NodeScenarios, Scenario12ALeaderWhoseDiskHangsAppliesNothingNewAndGivesLe
   ASSERT_TRUE(replaced(first));
   put_until_done("b", "3");
   machine(first).hang_disk(false);
-  EXPECT_EQ(fate_of(answer), Fate::kDone) << "the followers had it";
+  EXPECT_EQ(status_in(answer), OutcomeStatus::kDone) << "the followers had it";
   EXPECT_EQ(get(first, "a"), "2");
 }
 
@@ -87,7 +87,7 @@ TEST_F(NodeScenarios, Scenario25APausedLeaderReadsTheWritesOfItsSuccessor) {
   ASSERT_TRUE(
       world.run_until([&] { return is_leader(second) || is_leader(third(first, second)); }, 20s));
   const std::size_t now = is_leader(second) ? second : third(first, second);
-  ASSERT_EQ(fate_of(put(now, "a", "2")), Fate::kDone);
+  ASSERT_EQ(status_in(put(now, "a", "2")), OutcomeStatus::kDone);
   machine(first).resume();
   EXPECT_EQ(get(first, "a"), "2");
 }
@@ -179,7 +179,7 @@ TEST_F(NodeScenarios, TheAddressOfARemovedMemberIsNotLookedUpForever) {
         return now;
       },
       [done](const Outcome& outcome) { *done = outcome; });
-  ASSERT_EQ(fate_of(done), Fate::kDone);
+  ASSERT_EQ(status_in(done), OutcomeStatus::kDone);
   world.run_for(3min);
   const std::size_t noted = times_noted(address);
   world.run_for(10min);
@@ -266,7 +266,7 @@ class NodesWithAFailingCommand : public NodeScenarios {
   // Proposes the command, and returns its outcome, which is unknown.
   Outcome propose_poison() {
     const Answer failed = put(leader(), "poison", "executed");
-    EXPECT_EQ(fate_of(failed), Fate::kUnknown);
+    EXPECT_EQ(status_in(failed), OutcomeStatus::kUnknown);
     return failed->value_or(Outcome{});
   }
   void restart_corrected(std::size_t i) {
@@ -286,7 +286,7 @@ TEST_F(NodesWithAFailingCommand, TheGroupKeepsALeaderWhoseErrorsNameTheCommandAn
   EXPECT_EQ(times_noted("the state machine of this node has failed"), kCount);
   const std::size_t first = leader();
   const Answer later = put(first, "a", "2");
-  EXPECT_EQ(fate_of(later), Fate::kRefused);
+  EXPECT_EQ(status_in(later), OutcomeStatus::kRefused);
   for (const std::string& part : {"entry " + describe(failed.position), std::string{"group 1"},
                                   std::string{"it is poisonous"}, std::string{"restart it"}}) {
     EXPECT_THAT((*later)->detail, ::testing::HasSubstr(part));

@@ -40,7 +40,7 @@ class NodeSnapshots : public quorate::testing::SimulatedNodes {
   void take_snapshot(std::size_t i) {
     const auto answer = std::make_shared<std::optional<Outcome>>();
     node(i).snapshot(kGroup, [answer](const Outcome& outcome) { *answer = outcome; });
-    EXPECT_EQ(fate_of(answer), Fate::kDone);
+    EXPECT_EQ(status_in(answer), OutcomeStatus::kDone);
     world.run_for(100ms);  // until the snapshot is recorded, and the log is compacted
   }
   // Stops a follower, and takes a snapshot at the leader. Returns the leader and the follower.
@@ -497,14 +497,14 @@ TEST_F(NodesWithoutSnapshots, ASnapshotIsNotRepeatedAtOnceIfTheDiskWasFull) {
   const auto ask = [&] {
     const auto answer = std::make_shared<std::optional<Outcome>>();
     node(first).snapshot(kGroup, [answer](const Outcome& outcome) { *answer = outcome; });
-    return fate_of(answer);
+    return status_in(answer);
   };
-  EXPECT_EQ(ask(), Fate::kRefused);
-  EXPECT_EQ(ask(), Fate::kRefused);
+  EXPECT_EQ(ask(), OutcomeStatus::kRefused);
+  EXPECT_EQ(ask(), OutcomeStatus::kRefused);
   EXPECT_EQ(times_noted("no snapshot could be taken"), 1U) << "it was tried again";
   disk(first).set_quota(0);
   world.run_for(10s);
-  EXPECT_EQ(ask(), Fate::kDone);
+  EXPECT_EQ(ask(), OutcomeStatus::kDone);
 }
 
 // The leader must keep a snapshot until it has arrived, although it takes newer ones meanwhile.
@@ -697,7 +697,7 @@ TEST_F(NodeSnapshots, AnUnfinishedSnapshotIsDeletedIfTheDiskIsFull) {
   disk(victim).set_quota(disk(victim).used_bytes() + 900'000);
   const auto answer = std::make_shared<std::optional<Outcome>>();
   node(victim).snapshot(kGroup, [answer](const Outcome& outcome) { *answer = outcome; });
-  EXPECT_EQ(fate_of(answer), Fate::kRefused);
+  EXPECT_EQ(status_in(answer), OutcomeStatus::kRefused);
   EXPECT_TRUE(snapshot_files(victim).empty());
 }
 

@@ -126,7 +126,7 @@ class NodeTest : public ::testing::Test {
     for (const NodeId id : kThree) {
       start(id);
       const Outcome created = wait([&](Done done) { nodes_[id]->create(kGroup, members_, done); });
-      ASSERT_EQ(created.fate, Fate::kDone) << describe(created);
+      ASSERT_EQ(created.status, OutcomeStatus::kDone) << describe(created);
     }
   }
 
@@ -151,7 +151,7 @@ class NodeTest : public ::testing::Test {
       const Outcome outcome = wait([&](Done done) {
         nodes_[id]->propose(kGroup, command, RequestRoute::kThisMember, std::move(done));
       });
-      if (outcome.fate != Fate::kRefused) {
+      if (outcome.status != OutcomeStatus::kRefused) {
         return outcome;
       }
       std::this_thread::yield();
@@ -173,7 +173,7 @@ class NodeTest : public ::testing::Test {
   std::string read(NodeId id, const std::string& key) {
     for (;;) {
       const auto [outcome, value] = get(id, ReadKind::kLinearizable, key);
-      if (outcome.fate == Fate::kDone) {
+      if (outcome.status == OutcomeStatus::kDone) {
         return value;
       }
       std::this_thread::yield();
@@ -231,7 +231,7 @@ TEST_F(NodeTest, ASingleMemberWithACorruptEntryRefusesToStart) {
   const Bytes command = Registers::command(sim::Act::kPut, "a", std::string(1000, 'R'));
   for (int writes = 0; writes < 2; ++writes) {
     Outcome outcome;
-    while (outcome.fate != Fate::kDone) {
+    while (outcome.status != OutcomeStatus::kDone) {
       outcome = wait([&](Done done) {
         nodes_[NodeId{1}]->propose(kGroup, command, RequestRoute::kThisMember, std::move(done));
       });
@@ -294,7 +294,7 @@ class NodeWithABrokenGroup : public NodeTest {
     alone.set(*members_.find(NodeId{1}));
     const auto created =
         wait([&](Done done) { nodes_[NodeId{1}]->create(group, alone, std::move(done)); });
-    ASSERT_EQ(created.fate, Fate::kDone) << describe(created);
+    ASSERT_EQ(created.status, OutcomeStatus::kDone) << describe(created);
   }
   // Checks that no group starts if the state machine of group 2 is ahead of its log. The whole
   // directory may then be an older copy.

@@ -237,7 +237,7 @@ TEST_F(SickShards, AReplicaIsStalledUntilItKeepsUpAgain) {
   EXPECT_THAT(status(kThird).health_detail, HasSubstr("has applied nothing"));
   write(60, 5'000);
   EXPECT_THAT(status(kThird).health_detail, HasSubstr("accepts no more entries"));
-  EXPECT_EQ(cluster_->await(put(kThird, kFirstGroup)).why, Refusal::kBusy);
+  EXPECT_EQ(cluster_->await(put(kThird, kFirstGroup)).refusal, Refusal::kBusy);
   hanging_.clear();
   run_for(3s);
   EXPECT_EQ(status(kThird).health, Health::kHealthy);
@@ -394,7 +394,7 @@ TEST_F(SickShards, GroupsWithoutAQuorumLeaveRoomForTheOthers) {
     create_without_quorum(kThird, group);
     for (int i = 0; i < 70; ++i) {
       put(kThird, group, kMegabyte).then([&refused, group](const Outcome& outcome) {
-        refused[group] += outcome.why == Refusal::kBusy ? 1 : 0;
+        refused[group] += outcome.refusal == Refusal::kBusy ? 1 : 0;
       });
       run_for(1ms);
     }

@@ -100,14 +100,14 @@ class SimulatedNodes : public ::testing::Test, private RuntimeObserver {
     return answer;
   }
   // Waits for the outcome of a request. Returns kUnknown if none arrives in time.
-  Fate fate_of(const Answer& answer) {
+  OutcomeStatus status_in(const Answer& answer) {
     EXPECT_TRUE(world.run_until([&] { return answer->has_value(); }, kWaitTimeout));
-    return *answer ? (*answer)->fate : Fate::kUnknown;
+    return *answer ? (*answer)->status : OutcomeStatus::kUnknown;
   }
   // Proposes a command at the current leader, and repeats this until it succeeds.
   void put_until_done(const std::string& key, const std::string& value) {
     for (int left = 50; left > 0; --left) {
-      if (fate_of(put(leader(), key, value)) == Fate::kDone) {
+      if (status_in(put(leader(), key, value)) == OutcomeStatus::kDone) {
         return;
       }
       world.run_for(100ms);
