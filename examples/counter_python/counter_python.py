@@ -35,7 +35,7 @@ Machine = struct(version=c_uint32, size=c_uint32, context=c_void_p, open=c_void_
 Config = struct(version=c_uint32, size=c_uint32, directory=c_char_p, address=c_char_p, members=POINTER(Member),
                 member_count=c_size_t, start=c_uint32, lease_reads=c_uint32, forward=c_uint32, apply_threads=c_uint32,
                 machine=POINTER(Machine), id=c_uint64, listen=c_char_p, cluster=c_char_p, groups=c_void_p,
-                group_count=c_size_t, heartbeat_ms=c_uint64, election_timeout_ms=c_uint64, request_deadline_ms=c_uint64,
+                group_count=c_size_t, heartbeat_ms=c_uint64, election_timeout_ms=c_uint64, request_timeout_ms=c_uint64,
                 quiesce_after_ms=c_uint64, compare_every=c_uint64, snapshot_after_bytes=c_uint64, segment_bytes=c_uint32,
                 max_waiting_requests=c_uint32, tls_certificate=c_char_p, tls_key=c_char_p, tls_trusted_ca=c_char_p,
                 on_event=c_void_p, event_context=c_void_p, initial_snapshot=c_char_p, cache_bytes=c_uint64,

@@ -27,20 +27,20 @@ int main(int argc, char** argv) {
   if (role != "enqueue" && role != "work") {
     return fail("usage: job_queue serve OPTION... | enqueue ADDRESS... | work ADDRESS...");
   }
-  const quorate::Client<Queue> queue{{argv + 2, argv + argc}, {.deadline = 60s}};
+  const quorate::Client<Queue> queue{{argv + 2, argv + argc}, {.timeout = 60s}};
   for (std::string job; role == "enqueue" && std::getline(std::cin, job);) {
-    if (const auto enqueued = queue.call(Enqueue{job}).get(); !enqueued) {
+    if (const auto enqueued = queue.propose(Enqueue{job}).get(); !enqueued) {
       return fail(describe(enqueued.outcome));
     }
   }
   while (role == "work") {
-    const auto taken = queue.call(Take{2s}).get();
+    const auto taken = queue.propose(Take{2s}).get();
     if (!taken) {
       return fail(describe(taken.outcome));
     }
     if (!*taken) {
       queue.wait_for_change(IsEmpty{}, true).wait();  // after a failure, Take reports the reason
-    } else if (queue.call(Acknowledge{(*taken)->ticket}).get().value == true) {
+    } else if (queue.propose(Acknowledge{(*taken)->ticket}).get().value == true) {
       std::cout << (*taken)->job << std::endl;
     }
   }

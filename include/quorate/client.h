@@ -2,8 +2,8 @@
 // a client port (ClientPortOptions::address).
 //
 //     quorate::Client<Counter> counter{{"10.0.0.1:5001", "10.0.0.2:5001", "10.0.0.3:5001"}};
-//     quorate::Response<std::int64_t> total = counter.call(Add{5}).get();
-//     counter.group(quorate::GroupId{7}).call(Add{1});  // the same connections, another group
+//     quorate::Response<std::int64_t> total = counter.propose(Add{5}).get();
+//     counter.group(quorate::GroupId{7}).propose(Add{1});  // the same connections, another group
 //
 // The client finds the leader, and repeats each command until it has the result or the deadline has
 // passed. A session (session.h) ensures that the group executes the command at most once. Commands
@@ -26,10 +26,10 @@
 namespace quorate {
 
 // The options of a Client.
-struct ClientSettings {
+struct ClientOptions {
   GroupId group = kFirstGroup;  // Client::group() returns clients of other groups
   // The time after which a call ends, unless its RequestOptions contain another deadline.
-  std::chrono::milliseconds deadline{10'000};
+  std::chrono::milliseconds timeout{10'000};
   // The certificate of this client, and the CA of the nodes (ClientPortOptions::tls).
   TlsFiles tls = {};
 };
@@ -42,7 +42,7 @@ enum class ClientRequestKind : std::uint8_t { kCommand, kQuery, kMembers };
 // The part of a Client that does not depend on the program's types.
 class QUORATE_API ClientBase {
  public:
-  ClientBase(const std::vector<std::string>& addresses, const ClientSettings& settings);
+  ClientBase(const std::vector<std::string>& addresses, const ClientOptions& settings);
   // Shares the connections and the thread of `other`.
   ClientBase(const ClientBase& other, GroupId group)
       : connector_(other.connector_), group_(group) {}
@@ -71,7 +71,7 @@ class Client {
   // `addresses` are the client ports of the nodes, each as `host:port`. One running node is enough
   // to reach the group. If an address or a TLS file is invalid, each call is refused with the
   // reason.
-  explicit Client(const std::vector<std::string>& addresses, const ClientSettings& settings = {})
+  explicit Client(const std::vector<std::string>& addresses, const ClientOptions& settings = {})
       : base_(addresses, settings) {}
 
   // Returns a client of another group, whose state machine is `Other`. It shares the settings, the
@@ -84,18 +84,18 @@ class Client {
   }
 
   // Sends a command or a query. If the Response has no value, Outcome::status states whether the
-  // command may have taken effect. Of the options, only `deadline` and `cancel` apply.
+  // command may have taken effect. Of the options, only `timeout` and `cancel` apply.
   template <class Command>
-  auto call(const Command& command, const RequestOptions& options = {}) const {
+  auto propose(const Command& command, const RequestOptions& options = {}) const {
     return Future<Response<detail::ResultOf<Machine, Command>>>::of(
-        [&](auto done) { call(command, options, std::move(done)); });
+        [&](auto done) { propose(command, options, std::move(done)); });
   }
   template <class Command, std::invocable<Response<detail::ResultOf<Machine, Command>>> Function>
-  void call(const Command& command, Function done) const {
-    call(command, {}, std::move(done));
+  void propose(const Command& command, Function done) const {
+    propose(command, {}, std::move(done));
   }
   template <class Command, class Function>
-  void call(const Command& command, const RequestOptions& options, Function done) const {
+  void propose(const Command& command, const RequestOptions& options, Function done) const {
     static_assert(
         !detail::is_internal<Command>(),
         "a client cannot send an internal command: propose it at a member, or remove kInternal");
@@ -111,7 +111,7 @@ class Client {
 
   // Waits until the result of `query` differs from `known`, and returns this result as a Future of
   // a Response. If a node fails, the wait continues at another one. Without a deadline in
-  // `options`, it gives up only if the group is unreachable for ClientSettings::deadline.
+  // `options`, it gives up only if the group is unreachable for ClientOptions::timeout.
   template <class Query>
   auto wait_for_change(const Query& query, const detail::ValueOf<Machine, Query>& known,
                        const RequestOptions& options = {}) const {

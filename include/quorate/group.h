@@ -147,7 +147,7 @@ class QUORATE_API Group {
             const RequestOptions& options = {}) const;
   // Waits for a state: calls `check` as a linearizable read, and again whenever this node has
   // applied more entries, until it returns true. If the wait fails, the last call receives the
-  // reason, and no state machine. Of the options, only `deadline` and `cancel` apply. Without a
+  // reason, and no state machine. Of the options, only `timeout` and `cancel` apply. Without a
   // deadline, the wait lasts as long as this node can reach a leader (docs/library/reads.md).
   // `check` must not block or throw.
   void read_until(Check check, const RequestOptions& options = {}) const;

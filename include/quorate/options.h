@@ -87,8 +87,8 @@ struct GroupOptions {
 struct RequestOptions {
   // The request ends after this time at the latest. A read that times out is refused. The outcome
   // of any other request that times out is unknown. This option replaces
-  // NodeOptions::request_deadline.
-  std::optional<std::chrono::milliseconds> deadline = {};
+  // NodeOptions::request_timeout.
+  std::optional<std::chrono::milliseconds> timeout = {};
   // A stop request on this token ends the request at once, as if its deadline had passed.
   std::stop_token cancel = {};
   // If this is not 0, the request is refused unless this node leads in this term. Pass the term of
@@ -197,7 +197,7 @@ struct NodeOptions {
   // The maximum time that a request waits for other members. After this time, the outcome of a
   // command is unknown, and a read is refused. Work on this node has no time limit: a committed
   // command waits until it is applied, and a snapshot until it is written.
-  std::chrono::milliseconds request_deadline{5000};
+  std::chrono::milliseconds request_timeout{5000};
   // The time after which an idle group becomes quiescent: its leader sends no heartbeats until the
   // next request. 0 disables quiescence. It cannot be combined with `lease_reads`.
   std::chrono::milliseconds quiesce_after{0};
@@ -206,7 +206,7 @@ struct NodeOptions {
   bool lease_reads = false;
   // If true, a node that does not lead forwards commands to the leader. It answers the client when
   // its own state machine has applied the command. If no leader is known, commands and linearizable
-  // reads wait, but not longer than `request_deadline`. If the connection to the leader breaks, the
+  // reads wait, but not longer than `request_timeout`. If the connection to the leader breaks, the
   // status of a forwarded command is unknown: this node does not send it again, so that it takes
   // effect at most once. Forwarded commands keep their order (Group::propose).
   //

@@ -40,7 +40,7 @@ int await_voter(const MembersArguments& arguments) {
 
 int run_members_action(MembersAction action, MembersArguments arguments) {
   arguments.to.group = GroupId{arguments.group};
-  arguments.to.deadline = std::chrono::seconds{arguments.timeout};
+  arguments.to.timeout = std::chrono::seconds{arguments.timeout};
   arguments.member.id = NodeId{arguments.id};
   const Outcome outcome = send_members_request(arguments.to, {action, arguments.member});
   if (!outcome.done()) {

@@ -21,7 +21,7 @@ class MembersCommandTest : public quorate::testing::ApiTest {
     options.id = member.id;
     options.client_port.address = new_member(0).address;
     options.client_port.manage_members = true;
-    options.request_deadline = std::chrono::minutes{5};
+    options.request_timeout = std::chrono::minutes{5};
     ports_ = options.client_port.address + (ports_.empty() ? "" : "," + ports_);
     nodes_.emplace(member.id, std::move(open(options).value()));
   }

@@ -218,11 +218,11 @@ Result<void> Member::open() {
   return store_member_name(options_.data_dir, options_.name, env_.files());
 }
 
-void Member::make_backend(Duration request_deadline, const MemberHost::TraceWriter& trace) {
+void Member::make_backend(Duration request_timeout, const MemberHost::TraceWriter& trace) {
   ClusterBackend::BackendSettings settings;
   settings.cluster = config_.cluster;
   settings.self = config_.self;
-  settings.deadline = request_deadline + kExtraDeadline;
+  settings.deadline = request_timeout + kExtraDeadline;
   settings.max_command_bytes = options_.max_request_bytes;
   settings.on_event = while_running(&Member::on_runtime_event);
   settings.on_leader_change = [this](NodeId leader, Term term) {

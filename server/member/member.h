@@ -93,7 +93,7 @@ class Member {
   Result<void> begin_as(const ServerConfig& config);
   void record(const std::string& name, const std::string& text);
   Result<void> open();
-  void make_backend(Duration request_deadline, const MemberHost::TraceWriter& trace);
+  void make_backend(Duration request_timeout, const MemberHost::TraceWriter& trace);
   void make_services(const MemberHost::TraceWriter& trace);
   Result<void> open_runtime(RuntimeOptions options);
   Result<void> on_open_failed(const Error& error);

@@ -39,7 +39,7 @@ Result<void> set_times(const quorate_node_config& config, NodeOptions& options) 
   } times[] = {
       {"heartbeat_ms", config.heartbeat_ms, options.heartbeat_interval},
       {"election_timeout_ms", config.election_timeout_ms, options.election_timeout},
-      {"request_deadline_ms", config.request_deadline_ms, options.request_deadline},
+      {"request_timeout_ms", config.request_timeout_ms, options.request_timeout},
       {"quiesce_after_ms", config.quiesce_after_ms, options.quiesce_after},
   };
   for (const auto& each : times) {

@@ -303,7 +303,7 @@ quorate_status quorate_node_wait_for_change(quorate_node node, uint64_t group, q
     const std::string_view old{static_cast<const char*>(known), known_size};
     quorate::RequestOptions options;
     if (timeout_ms != 0) {
-      options.deadline = std::chrono::milliseconds{timeout_ms};
+      options.timeout = std::chrono::milliseconds{timeout_ms};
     }
     return return_outcome(outcome, [&] {
       auto promise = std::make_shared<std::promise<Outcome>>();

@@ -25,14 +25,14 @@ constexpr std::chrono::milliseconds kCloseTimeout{200};
 
 class ClientBase::Connector final : private PortConnection::Events {
  public:
-  Connector(const std::vector<std::string>& addresses, ClientSettings settings)
+  Connector(const std::vector<std::string>& addresses, ClientOptions settings)
       : settings_(std::move(settings)), usable_(configure(addresses)) {}
   Connector(const Connector&) = delete;
   Connector& operator=(const Connector&) = delete;
   ~Connector() {
     if (usable_) {
       auto closed = Future<Outcome>::of([this](auto done) {
-        submit({.closes_session = true}, {.deadline = kCloseTimeout}, std::move(done));
+        submit({.closes_session = true}, {.timeout = kCloseTimeout}, std::move(done));
       });
       closed.get();
     }
@@ -53,8 +53,8 @@ class ClientBase::Connector final : private PortConnection::Events {
       return;
     }
     Duration time =
-        *Interrupter::deadline_of({.deadline = options.deadline.value_or(settings_.deadline)});
-    if (call.known != 0 && !options.deadline) {
+        *Interrupter::timeout_of({.timeout = options.timeout.value_or(settings_.timeout)});
+    if (call.known != 0 && !options.timeout) {
       time += kMaxWaitAtPort;
       call.renewed_deadline = time;
     }
@@ -195,7 +195,7 @@ class ClientBase::Connector final : private PortConnection::Events {
     actor_->wake();
   }
 
-  const ClientSettings settings_;
+  const ClientOptions settings_;
   env::PosixEnv env_;
   const TlsFiles tls_files_ = with_absolute_paths(settings_.tls);
   // After the constructor, these two are only for the actor.
@@ -213,7 +213,7 @@ class ClientBase::Connector final : private PortConnection::Events {
 
 // If a callback destroys the last copy of the client, a new thread closes the connector. Callbacks
 // run on the client's thread, which cannot join itself.
-ClientBase::ClientBase(const std::vector<std::string>& addresses, const ClientSettings& settings)
+ClientBase::ClientBase(const std::vector<std::string>& addresses, const ClientOptions& settings)
     : connector_(new Connector(addresses, settings),
                  [](Connector* connector) {
                    const auto close = [connector] { delete connector; };

@@ -48,7 +48,7 @@ class RemoteClientTest : public TypedApiTest {
   }
 };
 
-const ClientSettings kPatient{.deadline = 5min};
+const ClientOptions kPatient{.timeout = 5min};
 
 TEST_F(RemoteClientTest, EachCommandTakesEffectOnceWhileLeadersAreLost) {
   begin_accounts();
@@ -56,7 +56,7 @@ TEST_F(RemoteClientTest, EachCommandTakesEffectOnceWhileLeadersAreLost) {
   std::vector<Future<Response<std::int64_t>>> calls;
   for (int round = 0; round < 3; ++round) {
     for (int i = 0; i < 1500; ++i) {
-      calls.push_back(client.call(Deposit{1}));
+      calls.push_back(client.propose(Deposit{1}));
     }
     calls[calls.size() - 1400].wait();
     const std::size_t lost = leader();
@@ -68,7 +68,7 @@ TEST_F(RemoteClientTest, EachCommandTakesEffectOnceWhileLeadersAreLost) {
     balances.insert(*call.get());
   }
   EXPECT_EQ(balances.size(), calls.size());
-  EXPECT_EQ(*client.call(GetBalance{}).get(), calls.size());
+  EXPECT_EQ(*client.propose(GetBalance{}).get(), calls.size());
 }
 
 TEST_F(RemoteClientTest, AWaitContinuesAfterTheLossOfTheLeader) {
@@ -79,10 +79,10 @@ TEST_F(RemoteClientTest, AWaitContinuesAfterTheLossOfTheLeader) {
   const std::size_t lost = leader();
   auto local = account((lost + 1) % 3).wait_for_change(&Account::balance, 0);
   auto stopped = account(lost).wait_for_change(GetBalance{}, 0);
-  EXPECT_EQ(*client.call(Deposit{0}).get(), 0);
+  EXPECT_EQ(*client.propose(Deposit{0}).get(), 0);
   accounts_.erase(lost);
   EXPECT_FALSE(stopped.get());
-  EXPECT_EQ(*client.call(Deposit{5}).get(), 5);
+  EXPECT_EQ(*client.propose(Deposit{5}).get(), 5);
   EXPECT_EQ(*remote.get(), 5);
   EXPECT_EQ(*local.get(), 5);
 }
@@ -90,23 +90,23 @@ TEST_F(RemoteClientTest, AWaitContinuesAfterTheLossOfTheLeader) {
 TEST_F(RemoteClientTest, AWaitIsRenewedUntilItsDeadlineOrItsCancellation) {
   begin_accounts();
   const Client<Account> client{client_ports_, kPatient};
-  ASSERT_TRUE(client.call(Deposit{0}).get());
+  ASSERT_TRUE(client.propose(Deposit{0}).get());
   std::stop_source source;
   auto cancelled = client.wait_for_change(GetBalance{}, 0, {.cancel = source.get_token()});
   auto renewed = client.wait_for_change(GetBalance{}, 0);
-  EXPECT_EQ(client.wait_for_change(GetBalance{}, 0, {.deadline = 700ms}).get().outcome.refusal,
+  EXPECT_EQ(client.wait_for_change(GetBalance{}, 0, {.timeout = 700ms}).get().outcome.refusal,
             Refusal::kTimedOut);
   source.request_stop();
   EXPECT_THAT(cancelled.get().outcome.detail, HasSubstr("cancelled"));
-  ASSERT_TRUE(client.call(DepositLater{1ms, 3}).get());
+  ASSERT_TRUE(client.propose(DepositLater{1ms, 3}).get());
   EXPECT_EQ(*renewed.get(), 3);
 }
 
 TEST_F(RemoteClientTest, AClientThatKnowsOnlyAFollowerReachesTheLeader) {
   begin_accounts([](NodeOptions& options, std::size_t) { options.forward = false; });
   const Client<Account> client{{client_ports_[(leader() + 1) % 3]}, kPatient};
-  EXPECT_EQ(*client.call(Deposit{2}).get(), 2);
-  const Outcome rejected = client.call(Deposit{-3}).get().outcome;
+  EXPECT_EQ(*client.propose(Deposit{2}).get(), 2);
+  const Outcome rejected = client.propose(Deposit{-3}).get().outcome;
   EXPECT_EQ(rejected.refusal, Refusal::kRejected);
   EXPECT_EQ(rejected.detail, "the balance is too low");
 }
@@ -114,18 +114,18 @@ TEST_F(RemoteClientTest, AClientThatKnowsOnlyAFollowerReachesTheLeader) {
 TEST_F(RemoteClientTest, ACommandOfANewerProgramDoesNotReachTheLog) {
   begin_accounts();
   const Client<NewerAccount> client{client_ports_, kPatient};
-  EXPECT_THAT(client.call(CloseAccount{}).get().outcome.detail,
+  EXPECT_THAT(client.propose(CloseAccount{}).get().outcome.detail,
               HasSubstr("has version 1; run the new program"));
-  EXPECT_EQ(*client.call(DepositWithNote{3}).get(), 3);
+  EXPECT_EQ(*client.propose(DepositWithNote{3}).get(), 3);
 }
 
 TEST_F(RemoteClientTest, ACallEndsAtItsDeadlineOrWhenItIsCancelled) {
   const Client<Account> client{{"127.0.0.1:" + std::to_string(free_port())}, kPatient};
-  const Outcome late = client.call(Deposit{1}, {.deadline = 10ms}).get().outcome;
+  const Outcome late = client.propose(Deposit{1}, {.timeout = 10ms}).get().outcome;
   EXPECT_EQ(late.status, OutcomeStatus::kRefused);
   EXPECT_EQ(late.refusal, Refusal::kTimedOut);
   std::stop_source source;
-  auto call = client.call(Deposit{1}, {.cancel = source.get_token()});
+  auto call = client.propose(Deposit{1}, {.cancel = source.get_token()});
   source.request_stop();
   EXPECT_THAT(call.get().outcome.detail, HasSubstr("cancelled"));
 }
@@ -137,8 +137,8 @@ TEST_F(RemoteClientTest, TheToolCanWaitUntilANewMemberIsAVoter) {
   options.client_port.manage_members = true;
   nodes_.emplace(NodeId{1}, open(options).value());
   members_.push_back(new_member(2));
-  const auto send = [&](MembersAction action, std::chrono::milliseconds deadline) {
-    return send_members_request({.addresses = {options.client_port.address}, .deadline = deadline},
+  const auto send = [&](MembersAction action, std::chrono::milliseconds timeout) {
+    return send_members_request({.addresses = {options.client_port.address}, .timeout = timeout},
                                 {action, members_[1]})
         .done();
   };
@@ -150,7 +150,7 @@ TEST_F(RemoteClientTest, TheToolCanWaitUntilANewMemberIsAVoter) {
 }
 
 TEST_F(RemoteClientTest, AnInvalidAddressIsReportedByEachCall) {
-  EXPECT_THAT(Client<Account>{{"no port"}}.call(Deposit{1}).get().outcome.detail,
+  EXPECT_THAT(Client<Account>{{"no port"}}.propose(Deposit{1}).get().outcome.detail,
               HasSubstr("no port"));
 }
 
@@ -159,8 +159,8 @@ TEST_F(RemoteClientTest, ACallbackCanDestroyItsClient) {
   std::promise<std::int64_t> balance;
   {
     const Client<Account> client{client_ports_, kPatient};
-    client.call(Deposit{4},
-                [client, &balance](const auto& response) { balance.set_value(*response); });
+    client.propose(Deposit{4},
+                   [client, &balance](const auto& response) { balance.set_value(*response); });
   }
   EXPECT_EQ(balance.get_future().get(), 4);
 }
@@ -174,7 +174,7 @@ TEST_F(RemoteClientTest, AtTheLimitANewConnectionReplacesTheLongestIdleOne) {
     each = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     ASSERT_EQ(::connect(each, reinterpret_cast<const sockaddr*>(&port), sizeof port), 0);
   }
-  EXPECT_TRUE(Client<Account>({client_ports_[0]}, kPatient).call(GetBalance{}).get());
+  EXPECT_TRUE(Client<Account>({client_ports_[0]}, kPatient).propose(GetBalance{}).get());
   char byte = 0;
   EXPECT_LE(::recv(silent[0], &byte, 1, 0), 0) << "the node closes this connection";
   std::ranges::for_each(silent, ::close);
@@ -184,7 +184,7 @@ TEST_F(RemoteClientTest, ClientsManageTheMembersOnlyIfTheNodeAllowsIt) {
   begin_accounts(
       [](NodeOptions& options, std::size_t i) { options.client_port.manage_members = i != 0; });
   const auto send_to = [&](std::size_t i, MembersAction action) {
-    return send_members_request({.addresses = {client_ports_[i]}, .deadline = 5min},
+    return send_members_request({.addresses = {client_ports_[i]}, .timeout = 5min},
                                 {action, members_[2]});
   };
   EXPECT_THAT(send_to(0, MembersAction::kRemove).detail, HasSubstr("client_port.manage_members"));
@@ -195,9 +195,9 @@ TEST_F(RemoteClientTest, ClientsManageTheMembersOnlyIfTheNodeAllowsIt) {
 TEST_F(RemoteClientTest, APortWithTlsAcceptsOnlyClientsWithACertificate) {
   const TlsFiles files = certificate_of("n");
   begin_accounts([&](NodeOptions& options, std::size_t) { options.client_port.tls = files; });
-  const Client<Account> trusted{client_ports_, {.deadline = 5min, .tls = files}};
-  EXPECT_EQ(*trusted.call(Deposit{1}).get(), 1);
-  EXPECT_FALSE(Client<Account>{client_ports_}.call(GetBalance{}, {.deadline = 300ms}).get());
+  const Client<Account> trusted{client_ports_, {.timeout = 5min, .tls = files}};
+  EXPECT_EQ(*trusted.propose(Deposit{1}).get(), 1);
+  EXPECT_FALSE(Client<Account>{client_ports_}.propose(GetBalance{}, {.timeout = 300ms}).get());
 
   NodeOptions unprotected = account_options(0);
   unprotected.tls = std::exchange(unprotected.client_port.tls, {});
@@ -217,11 +217,11 @@ TEST_F(RemoteClientTest, AClientUsesRenewedFilesOnceTheyAreComplete) {
   };
   const TlsFiles files = certificate_of("old");
   const TlsFiles renewed = certificate_of("new");
-  const Client<Account> client{client_ports_, {.deadline = 5min, .tls = files}};
+  const Client<Account> client{client_ports_, {.timeout = 5min, .tls = files}};
   const auto caller_after_a_start = [&] {
     const auto node = quorate::open<Account>(options);
     options.start = Start::kRestart;
-    EXPECT_TRUE(node && client.call(GetBalance{}).get());
+    EXPECT_TRUE(node && client.propose(GetBalance{}).get());
     const std::scoped_lock lock{mutex};
     return caller;
   };
@@ -238,8 +238,8 @@ TEST_F(RemoteClientTest, AnotherClientCannotUseOrCloseASession) {
   begin_accounts([&](NodeOptions& options, std::size_t i) {
     options.client_port.tls = i == 0 ? files : TlsFiles{};
   });
-  const Client<Account> ann{{client_ports_[0]}, {.deadline = 5min, .tls = certificate_of("ann")}};
-  const Index index = ann.call(Deposit{5}).get().outcome.position.index;
+  const Client<Account> ann{{client_ports_[0]}, {.timeout = 5min, .tls = certificate_of("ann")}};
+  const Index index = ann.propose(Deposit{5}).get().outcome.position.index;
   wait_until([&] { return status(1).committed >= index; });
   const std::string body =
       account(1).group().read_log(index).get()->at(0).bytes.substr(detail::kTimedHeadBytes);
@@ -264,7 +264,7 @@ TEST_F(RemoteClientTest, AnotherClientCannotUseOrCloseASession) {
               session::encode(session::SessionRefused{session::SessionRefusal::kNoSession}));
   }
   EXPECT_EQ(send(body).refusal, Refusal::kInvalid);
-  EXPECT_EQ(*ann.call(Deposit{5}).get(), 10);
+  EXPECT_EQ(*ann.propose(Deposit{5}).get(), 10);
 }
 
 TEST_F(RemoteClientTest, WaitsAboveTheLimitOfAnIdentityStillSeeAChange) {
@@ -273,11 +273,11 @@ TEST_F(RemoteClientTest, WaitsAboveTheLimitOfAnIdentityStillSeeAChange) {
   std::vector<Future<Response<std::int64_t>>> waits;
   for (int i = 0; i < 2; ++i) {
     const auto& client = clients.emplace_back(client_ports_, kPatient);
-    ASSERT_TRUE(client.call(GetBalance{}).get());
+    ASSERT_TRUE(client.propose(GetBalance{}).get());
     for (int j = 0; j < 700; ++j) {
       waits.push_back(client.wait_for_change(GetBalance{}, 0));
     }
-    ASSERT_TRUE(client.call(GetBalance{}).get());
+    ASSERT_TRUE(client.propose(GetBalance{}).get());
   }
   ASSERT_TRUE(node.propose(Deposit{3}).get());
   for (auto& wait : waits) {
@@ -334,7 +334,7 @@ TEST_F(RemoteClientTest, MembersAndClientsCanTellRejectionsApart) {
   const auto expect_rejected = [&](const auto& command, std::optional<SeatProblem> reason,
                                    const char* text) {
     for (const Outcome& outcome :
-         {client.call(command).get().outcome, seat.propose(command).get().outcome}) {
+         {client.propose(command).get().outcome, seat.propose(command).get().outcome}) {
       EXPECT_EQ(outcome.refusal, Refusal::kRejected);
       EXPECT_EQ(outcome.detail, text);
       for (const SeatProblem each : {SeatProblem::kTaken, SeatProblem::kFree}) {
@@ -343,21 +343,21 @@ TEST_F(RemoteClientTest, MembersAndClientsCanTellRejectionsApart) {
     }
   };
   expect_rejected(GetHolder{}, SeatProblem::kFree, "the seat is free");
-  ASSERT_TRUE(client.call(HoldSeat{"ann"}).get());
+  ASSERT_TRUE(client.propose(HoldSeat{"ann"}).get());
   expect_rejected(HoldSeat{"bob"}, SeatProblem::kTaken, "ann holds the seat");
   expect_rejected(SellSeat{}, std::nullopt, "no buyer");
-  EXPECT_EQ(*client.call(GetHolder{}).get(), "ann");
+  EXPECT_EQ(*client.propose(GetHolder{}).get(), "ann");
 }
 
 TEST_F(RemoteClientTest, ThePortRefusesInternalAndUndeclaredCommands) {
   const auto seat = quorate::open<Seat>(single_node()).value();
   const Client<ForgedSeat> client{client_ports_, kPatient};
-  const Outcome internal = client.call(Forged<2>{}).get().outcome;
+  const Outcome internal = client.propose(Forged<2>{}).get().outcome;
   EXPECT_EQ(internal.refusal, Refusal::kForbidden);
   EXPECT_THAT(internal.detail, HasSubstr("FreeSeat is internal"));
-  EXPECT_THAT(client.call(Forged<3>{}).get().outcome.detail,
+  EXPECT_THAT(client.propose(Forged<3>{}).get().outcome.detail,
               HasSubstr("does not declare the version"));
-  EXPECT_THAT(client.call(Forged<4>{}).get().outcome.detail,
+  EXPECT_THAT(client.propose(Forged<4>{}).get().outcome.detail,
               HasSubstr("does not know command number 5"));
   EXPECT_TRUE(seat.propose(FreeSeat{}).get());
 }
@@ -367,9 +367,9 @@ TEST_F(RemoteClientTest, ANewNodeRefusesAnEarlyCommandOfANewClient) {
   accounts_.erase(0);
   const auto newer = quorate::open<NewerAccount>(account_options(0)).value();
   const Client<NewerAccount> client{{client_ports_[0]}, kPatient};
-  EXPECT_THAT(client.call(CloseAccount{}).get().outcome.detail,
+  EXPECT_THAT(client.propose(CloseAccount{}).get().outcome.detail,
               HasSubstr("command needs version 2"));
-  EXPECT_EQ(*client.call(DepositWithNote{3}).get(), 3);
+  EXPECT_EQ(*client.propose(DepositWithNote{3}).get(), 3);
 }
 
 TEST_F(RemoteClientTest, AProgramAuthorizesRequestsByTheCertificate) {
@@ -386,12 +386,12 @@ TEST_F(RemoteClientTest, AProgramAuthorizesRequestsByTheCertificate) {
   options.client_port.tls = certificate_of("node");
   const auto seat = quorate::open<Seat>(options).value();
   const TlsFiles files = certificate_of("ann");
-  const Client<Seat> ann{client_ports_, {.deadline = 5min, .tls = files}};
-  EXPECT_THAT(ann.call(HoldSeat{"bob"}).get().outcome.detail, HasSubstr("\"ann\" may not send"));
-  EXPECT_TRUE(ann.call(HoldSeat{"ann"}).get());
-  EXPECT_EQ(ann.call(GetHolder{}).get().outcome.refusal, Refusal::kForbidden);
-  EXPECT_EQ(ann.call(SellSeat{}).get().outcome.refusal, Refusal::kForbidden);
-  RemoteGroup group{.addresses = client_ports_, .deadline = 5min};
+  const Client<Seat> ann{client_ports_, {.timeout = 5min, .tls = files}};
+  EXPECT_THAT(ann.propose(HoldSeat{"bob"}).get().outcome.detail, HasSubstr("\"ann\" may not send"));
+  EXPECT_TRUE(ann.propose(HoldSeat{"ann"}).get());
+  EXPECT_EQ(ann.propose(GetHolder{}).get().outcome.refusal, Refusal::kForbidden);
+  EXPECT_EQ(ann.propose(SellSeat{}).get().outcome.refusal, Refusal::kForbidden);
+  RemoteGroup group{.addresses = client_ports_, .timeout = 5min};
   group.tls = files;
   EXPECT_EQ(send_members_request(group, {MembersAction::kList, {}}).refusal, Refusal::kForbidden);
   group.tls = certificate_of("admin");
@@ -462,15 +462,15 @@ TEST_F(ManyGroupsClientTest, HundredsOfGroupsShareOneThreadAndOneConnectionToEac
   for (std::int64_t id = 1; id <= kGroups; ++id) {
     const Client<Account> shard = client.group(GroupId{static_cast<std::uint64_t>(id)});
     waits.push_back(shard.wait_for_change(GetBalance{}, 0));
-    calls.push_back(shard.call(Deposit{id}));
+    calls.push_back(shard.propose(Deposit{id}));
   }
   for (std::size_t i = 0; i < calls.size(); ++i) {
     ASSERT_EQ(calls[i].get().value, static_cast<std::int64_t>(i + 1));
     ASSERT_EQ(waits[i].get().value, static_cast<std::int64_t>(i + 1));
   }
   const Client<Seat> seat = client.group<Seat>(kSeatGroup);
-  ASSERT_TRUE(seat.call(HoldSeat{"ann"}).get());
-  EXPECT_EQ(*seat.call(GetHolder{}).get(), "ann");
+  ASSERT_TRUE(seat.propose(HoldSeat{"ann"}).get());
+  EXPECT_EQ(*seat.propose(GetHolder{}).get(), "ann");
   EXPECT_THAT(connections(), ::testing::AllOf(::testing::Ge(1U), ::testing::Le(3U)));
   EXPECT_LT(threads() - threads_before, kGroups / 10) << "the nodes may start a few helpers";
 }
@@ -487,23 +487,23 @@ TEST_F(BlockedGroupsClientTest, GroupsThatCannotAnswerDoNotBlockTheOthers) {
   const Client<Account> client{client_ports_, kPatient};
   constexpr GroupId kLeaderless{50};
   ASSERT_TRUE(node(1).create(kLeaderless, members_).get().done());
-  auto leaderless = client.group(kLeaderless).call(Deposit{1});
+  auto leaderless = client.group(kLeaderless).propose(Deposit{1});
   std::vector<BlockedMachine> blocked;
   for (GroupId id{2}; id.value() <= kLastBlocked; id = GroupId{id.value() + 1}) {
     ASSERT_TRUE(create(id, 1).get().done());
-    ASSERT_TRUE(client.group(id).call(Deposit{0}).get());
+    ASSERT_TRUE(client.group(id).propose(Deposit{0}).get());
     blocked.emplace_back(node(1).group(id));
   }
   std::vector<Future<Response<std::int64_t>>> stuck;
   for (std::uint64_t id = 2; id <= kLastBlocked; ++id) {
     for (std::uint64_t i = 0; i < kMaxClientRequests; ++i) {
-      stuck.push_back(client.group(GroupId{id}).call(Deposit{1}));
+      stuck.push_back(client.group(GroupId{id}).propose(Deposit{1}));
     }
   }
   constexpr GroupId kHealthy{60};
   ASSERT_TRUE(create(kHealthy, 1).get().done());
   for (std::int64_t balance = 1; balance <= 20; ++balance) {
-    ASSERT_EQ(client.group(kHealthy).call(Deposit{1}).get().value, balance);
+    ASSERT_EQ(client.group(kHealthy).propose(Deposit{1}).get().value, balance);
   }
 
   ASSERT_TRUE(node(2).create(kLeaderless, members_).get().done());
@@ -512,14 +512,14 @@ TEST_F(BlockedGroupsClientTest, GroupsThatCannotAnswerDoNotBlockTheOthers) {
   for (auto& call : stuck) {
     ASSERT_TRUE(call.get());
   }
-  EXPECT_EQ(*client.group(GroupId{2}).call(GetBalance{}).get(), kMaxClientRequests);
+  EXPECT_EQ(*client.group(GroupId{2}).propose(GetBalance{}).get(), kMaxClientRequests);
 }
 
 TEST_F(ManyGroupsClientTest, AClientFollowsAGroupThatMovesToAnotherNode) {
   constexpr GroupId kShard{2};
   ASSERT_TRUE(create(kShard, 1).get().done());
   const auto shard = Client<Account>{client_ports_, kPatient}.group(kShard);
-  ASSERT_EQ(shard.call(Deposit{1}).get().value, 1);
+  ASSERT_EQ(shard.propose(Deposit{1}).get().value, 1);
   auto wait = shard.wait_for_change(GetBalance{}, 1);
   ASSERT_TRUE(node(3).join(kShard).get().done());
   wait_until([&] {
@@ -527,7 +527,7 @@ TEST_F(ManyGroupsClientTest, AClientFollowsAGroupThatMovesToAnotherNode) {
     const GroupStatus moved = node(3).group(kShard).status().get().value();
     return moved.role == Role::kLeader && moved.members.size() == 1;
   });
-  EXPECT_EQ(shard.call(Deposit{1}).get().value, 2);
+  EXPECT_EQ(shard.propose(Deposit{1}).get().value, 2);
   EXPECT_EQ(wait.get().value, 2);
 }
 

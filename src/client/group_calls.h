@@ -37,7 +37,7 @@ struct RemoteCall {
   std::uint64_t known = 0;  // ClientRequest::known; not 0 for a call of wait_for_change()
   bool closes_session = false;
   Instant deadline = kNever;
-  // If this is set, each renewal of a wait moves `deadline` this far into the future.
+  // If this is set, each renewal of a wait moves `timeout` this far into the future.
   std::optional<Duration> renewed_deadline = {};
   std::function<void(Outcome)> done = {};
   std::shared_ptr<std::stop_callback<std::function<void()>>> on_cancel = {};

@@ -438,7 +438,7 @@ void ClientPort::serve_query(const ClientRequest& request, RequestRoute route, b
       respond(done_at(first.position));
       return;
     }
-    node_.read_until(group, {.deadline = kMaxWaitAtPort, .min_index = first.position.index.next()},
+    node_.read_until(group, {.timeout = kMaxWaitAtPort, .min_index = first.position.index.next()},
                      [respond, respond_if_new](const Outcome& read, const StateMachine* machine) {
                        if (read.refusal == Refusal::kTimedOut) {
                          respond(done_at({}));

@@ -23,9 +23,9 @@ TEST_F(ControlTest, ARequestWithoutAMajorityEndsAtItsDeadlineOrWhenItIsCancelled
   begin_accounts();
   accounts_.erase(1);
   accounts_.erase(2);
-  EXPECT_FALSE(account(0).propose(Deposit{0}, {.deadline = 20ms}).get());
+  EXPECT_FALSE(account(0).propose(Deposit{0}, {.timeout = 20ms}).get());
   const auto read =
-      account(0).read(&Account::balance, ReadKind::kLinearizable, {.deadline = 20ms}).get();
+      account(0).read(&Account::balance, ReadKind::kLinearizable, {.timeout = 20ms}).get();
   EXPECT_EQ(read.outcome.status, OutcomeStatus::kRefused);
   wait_until([&] { return status(0).leader == kNoNode; });
   std::stop_source source;
@@ -76,10 +76,9 @@ TEST_F(ControlTest, ALocalReadWaitsForAnIndex) {
 
 TEST_F(ControlTest, ALocalReadNeedsTheLeaderOnlyIfItsStateMayBeTooOld) {
   begin_accounts();
-  const auto read = [&](std::chrono::milliseconds staleness, std::chrono::milliseconds deadline) {
+  const auto read = [&](std::chrono::milliseconds staleness, std::chrono::milliseconds timeout) {
     return account(0)
-        .read(&Account::balance, ReadKind::kLocal,
-              {.deadline = deadline, .max_staleness = staleness})
+        .read(&Account::balance, ReadKind::kLocal, {.timeout = timeout, .max_staleness = staleness})
         .get();
   };
   deposit(1, 3);
@@ -104,7 +103,7 @@ TEST_F(ControlTest, AChangeOfTheMembersAcceptsConditions) {
   }
   wait_until([&] {
     const Outcome outcome =
-        account(leader()).group().add_learner(new_member(4), {.deadline = 20ms}).get();
+        account(leader()).group().add_learner(new_member(4), {.timeout = 20ms}).get();
     return outcome.status == OutcomeStatus::kUnknown;
   });
 }

@@ -80,7 +80,7 @@ void carry_out_members_request(const Group& group, const GroupStatus& status,
 }  // namespace
 
 Outcome send_members_request(const RemoteGroup& to, const MembersRequest& request) {
-  detail::ClientBase client{to.addresses, {to.group, to.deadline, to.tls}};
+  detail::ClientBase client{to.addresses, {to.group, to.timeout, to.tls}};
   const auto send = [&](auto done) {
     client.send(encode_client_message(request), ClientRequestKind::kMembers, {}, std::move(done));
   };

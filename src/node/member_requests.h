@@ -35,7 +35,7 @@ struct RemoteGroup {
   std::vector<std::string> addresses;  // client ports; a change needs the leader's port
   GroupId group = kFirstGroup;
   TlsFiles tls = {};
-  std::chrono::milliseconds deadline{10'000};
+  std::chrono::milliseconds timeout{10'000};
 };
 
 // Sends the request to the group, and waits for the outcome. The result of kList is a text.

@@ -241,7 +241,7 @@ TEST_F(ApiTest, LeadershipCanBeTransferred) {
   add(1);
   pin_leader(1);
   EXPECT_TRUE(
-      node(1).group().transfer(NodeId{2}, {.deadline = std::chrono::minutes{1}}).get().done());
+      node(1).group().transfer(NodeId{2}, {.timeout = std::chrono::minutes{1}}).get().done());
   EXPECT_EQ(node(1).group().status().get().value().leader, NodeId{2});
 }
 

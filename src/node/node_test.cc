@@ -257,8 +257,8 @@ TEST_F(ApiTest, ErrorsNameTheInvalidOption) {
               HasSubstr("`members` has n2 at 127.0.0.1:4002"));
   using std::chrono::milliseconds;
   for (const milliseconds wrong : {milliseconds{0}, milliseconds{-5}, milliseconds::max()}) {
-    EXPECT_THAT(error_with([&](auto& o) { o.request_deadline = wrong; }),
-                HasSubstr("request_deadline: "));
+    EXPECT_THAT(error_with([&](auto& o) { o.request_timeout = wrong; }),
+                HasSubstr("request_timeout: "));
     EXPECT_THAT(error_with([&](auto& o) { o.election_timeout = wrong; }),
                 HasSubstr("election_timeout: "));
   }

@@ -47,8 +47,8 @@ class Interrupter {
   // Thread-safe.
   void watch(const std::shared_ptr<Interruptible>& request, const RequestOptions& options) {
     const std::weak_ptr<Interruptible> weak = request;
-    if (options.deadline) {
-      loop_.post([this, weak, at = env_.now() + *deadline_of(options)] { add(at, weak); });
+    if (options.timeout) {
+      loop_.post([this, weak, at = env_.now() + *timeout_of(options)] { add(at, weak); });
     }
     if (options.cancel.stop_possible()) {
       request->on_cancel = std::make_unique<std::stop_callback<std::function<void()>>>(
@@ -56,10 +56,10 @@ class Interrupter {
     }
   }
   // Returns the deadline of a request. Limits it to a year, so that no sum overflows.
-  static std::optional<Duration> deadline_of(const RequestOptions& options) {
+  static std::optional<Duration> timeout_of(const RequestOptions& options) {
     constexpr std::chrono::milliseconds kYear = std::chrono::years{1};
-    return options.deadline ? std::optional<Duration>{std::clamp(*options.deadline, {}, kYear)}
-                            : std::nullopt;
+    return options.timeout ? std::optional<Duration>{std::clamp(*options.timeout, {}, kYear)}
+                           : std::nullopt;
   }
 
  private:

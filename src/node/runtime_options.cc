@@ -89,7 +89,7 @@ Result<void> check_numbers(const NodeOptions& options) {
   } times[] = {
       {"heartbeat_interval", options.heartbeat_interval, milliseconds{1}},
       {"election_timeout", options.election_timeout, milliseconds{1}},
-      {"request_deadline", options.request_deadline, milliseconds{1}},
+      {"request_timeout", options.request_timeout, milliseconds{1}},
       {"quiesce_after", options.quiesce_after, milliseconds{0}},
   };
   for (const auto& each : times) {
@@ -326,7 +326,7 @@ Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& 
   settings.snapshots.bytes_per_second = options.snapshot_bytes_per_second;
   settings.limits.max_requests = options.max_waiting_requests;
   settings.apply_threads = options.apply_threads;
-  settings.deadline = options.request_deadline;
+  settings.deadline = options.request_timeout;
   settings.core.set_timeouts(options.heartbeat_interval, options.election_timeout);
   settings.core.quiesce_after = options.quiesce_after;
   settings.core.lease_reads = options.lease_reads;

@@ -177,7 +177,7 @@ class SlowGroupTest : public testing::ApiTest {
  private:
   void open_node(std::uint64_t id, NodeOptions options) {
     options.forward = true;
-    options.request_deadline = std::chrono::minutes{10};
+    options.request_timeout = std::chrono::minutes{10};
     std::size_t* const commands = options.apply_threads == 1 ? &commands_.at(id - 1) : nullptr;
     auto opened = Node::open(options, [this, commands](GroupId group) {
       return std::make_unique<SlowTally>(calls_, group, commands);

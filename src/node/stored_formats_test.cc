@@ -131,10 +131,10 @@ TEST_F(StoredFormats, DISABLED_WriteTheCurrentFormat) {
   {
     const auto archive = quorate::open<Archive>(options_).value();
     const Client<Archive> client{client_ports_};
-    ASSERT_TRUE(client.call(RecordLater{{"timer"}}).get());
+    ASSERT_TRUE(client.propose(RecordLater{{"timer"}}).get());
     ASSERT_TRUE(archive.group().snapshot().get().done());
     wait_until([&] { return archive.read(&Archive::records).get()->size() == 2; });
-    ASSERT_TRUE(client.call(full_record("in a session")).get());
+    ASSERT_TRUE(client.propose(full_record("in a session")).get());
     ASSERT_FALSE(archive.propose(Record{}).get());
     members_[0].data = "zone a";
     ASSERT_TRUE(archive.group().change({members_, {}}).get().done());

@@ -90,7 +90,7 @@ bool Simulation::run_until(const std::function<bool()>& condition, Duration limi
 }
 
 bool Simulation::run_until(const std::function<bool()>& condition) {
-  return run_until(condition, kReconnectTime + node_options_.request_deadline +
+  return run_until(condition, kReconnectTime + node_options_.request_timeout +
                                   kElectionAttempts * node_options_.election_timeout);
 }
 

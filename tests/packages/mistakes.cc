@@ -59,7 +59,7 @@ struct Versioned {
   void apply(Reset) {}
   void apply(Undo) {}
 };
-void reset(const quorate::Client<Versioned>& client) { client.call(Reset{}).get(); }
+void reset(const quorate::Client<Versioned>& client) { client.propose(Reset{}).get(); }
 
 struct Counter {
 #if defined(NO_APPLY)  // has no apply() for one of its Commands
@@ -97,7 +97,7 @@ void use(const quorate::Replicated<Counter>& counter, const quorate::Client<Coun
 #if defined(PROPOSE_UNLISTED)  // is not one of the state machine's Commands
   counter.propose(Unlisted{}).get();
 #elif defined(CALL_UNLISTED)         // is not one of the state machine's Commands
-  client.call(Unlisted{}).get();
+  client.propose(Unlisted{}).get();
 #elif defined(QUERY_CHANGES_STATE)   // a query must accept a const reference
   counter.read([](Counter& changed) { return ++changed.total; }).get();
 #elif defined(QUERY_WITHOUT_RESULT)  // a query must return a value

@@ -80,7 +80,7 @@ class TypedApiTest : public ApiTest {
   NodeOptions account_options(std::size_t i) {
     NodeOptions options = options_of(members_[i], Start::kNewCluster);
     options.forward = true;
-    options.request_deadline = std::chrono::minutes{1};
+    options.request_timeout = std::chrono::minutes{1};
     options.client_port.address = client_ports_[i];
     if (adjust_) {
       adjust_(options, i);

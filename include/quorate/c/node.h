@@ -204,7 +204,7 @@ typedef struct quorate_node_config {
   size_t group_count;
   uint64_t heartbeat_ms;         // default: 50
   uint64_t election_timeout_ms;  // default: 250
-  uint64_t request_deadline_ms;  // default: 5000; after it, a command's outcome is unknown
+  uint64_t request_timeout_ms;   // default: 5000; after it, a command's outcome is unknown
   uint64_t quiesce_after_ms;     // idle time until a group stops its heartbeats; default: never
   // The number of entries between two comparisons of the members' states; default: 1024, or more if
   // hashing is slow. 1 finds the command that caused a difference. QUORATE_NEVER: no comparison.
@@ -255,7 +255,7 @@ QUORATE_C_API quorate_status quorate_node_close(quorate_node node, quorate_error
 // ---- Requests
 //
 // Each function waits for the result of its request. It waits for other members no longer than
-// request_deadline_ms. Work on this node has no time limit: a committed command waits until it is
+// request_timeout_ms. Work on this node has no time limit: a committed command waits until it is
 // applied, and a snapshot until it is written. The result is:
 //
 //   QUORATE_OK        the request took effect

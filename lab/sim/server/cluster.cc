@@ -182,7 +182,7 @@ class StoreRun {
       member.quota_bytes = std::nullopt;
     }
     member.segment_bytes = segment_bytes();
-    member.request_deadline += 4 * setup_.delays.round_trip();
+    member.request_timeout += 4 * setup_.delays.round_trip();
     machine.run([this, member](env::Env& env) mutable {
       // The operator corrects --initial-cluster if the members change before this one has joined.
       if (member.joins && members().find(member.id) != nullptr) {
@@ -339,7 +339,7 @@ class StoreRun {
   // request deadline, because a client repeats its write only after the answer to the previous one.
   void expect_write(const std::string& event) {
     const Duration bound = simenv::time_to_elect({}, setup_.delays) +
-                           MemberSetup{}.request_deadline + 4 * setup_.delays.round_trip();
+                           MemberSetup{}.request_timeout + 4 * setup_.delays.round_trip();
     if (!world_.run_until([this] { return clients_.keys().has_written_last_value(); }, bound)) {
       report_.note("no write succeeds within " + sim::to_text(bound) + " after " + event);
     }

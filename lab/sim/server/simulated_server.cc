@@ -447,7 +447,7 @@ void SimulatedServer::adjust(RuntimeOptions& options) {
   options.log.segment_bytes = setup_.segment_bytes;
   options.snapshots.after_bytes = setup_.snapshot_after_bytes;
   options.core.compaction_tail = 20;
-  options.deadline = setup_.request_deadline;
+  options.deadline = setup_.request_timeout;
 }
 
 // With --self-heal, a member founds a cluster only if all other members are empty, too.

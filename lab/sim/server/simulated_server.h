@@ -120,7 +120,7 @@ struct MemberSetup {
   std::uint64_t snapshot_after_bytes = 20'000;
   std::uint32_t segment_bytes = 256U << 10U;
   // Shorter than in a real server, so that more requests have an unknown outcome.
-  Duration request_deadline = std::chrono::milliseconds{1500};
+  Duration request_timeout = std::chrono::milliseconds{1500};
   bool uses_tls = false;
   bool self_heals = false;  // the member chooses its id itself
   bool checks_keys_at_start = false;

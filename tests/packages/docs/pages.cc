@@ -229,7 +229,7 @@ NodeOptions alone_in(const std::string& directory) {
           .address = addresses[0],
           .members = members,
           .start = Start::kNewCluster,
-          .request_deadline = 1min,
+          .request_timeout = 1min,
           .forward = true};
 }
 
@@ -268,7 +268,7 @@ void follows_a_feed() {
   options.client_port.address = addresses[1];
   const auto feed = open<Feed>(options).value();
   expect(feed.propose(Post{"hello"}).get().outcome);
-  expect(follow(Client<Feed>{{addresses[1]}}, {.deadline = 3s}) == 1);
+  expect(follow(Client<Feed>{{addresses[1]}}, {.timeout = 3s}) == 1);
 }
 
 void sends_requests() {
@@ -278,7 +278,7 @@ void sends_requests() {
 #include "requests-5.inc"
   expect(*sum == 5);
 #include "requests-6.inc"
-  expect(!shard.call(Add{1}, {.deadline = 10ms}).get());  // the node has no such group
+  expect(!shard.propose(Add{1}, {.timeout = 10ms}).get());  // the node has no such group
 #include "requests-1.inc"
   expect(*total == 6 && *standard.get() == 11);
   std::promise<std::function<void()>> task;

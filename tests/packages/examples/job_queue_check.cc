@@ -24,9 +24,9 @@ int main(int argc, char** argv) {
           at(3s, Acknowledge{1}), at(8s, Acknowledge{2}), at(9s, Take{1s}), at(9s, Take{1s})},
          argv[1]});
   }
-  const quorate::Client<Queue> queue{{argv + 1, argv + argc}, {.deadline = 60s}};
-  const TakenJob taken = queue.call(Take{1s}).get()->value();
+  const quorate::Client<Queue> queue{{argv + 1, argv + argc}, {.timeout = 60s}};
+  const TakenJob taken = queue.propose(Take{1s}).get()->value();
   std::cout << taken.job << std::endl;
   std::cin.get();
-  std::cout << (*queue.call(Acknowledge{taken.ticket}).get() ? "in time" : "late") << std::endl;
+  std::cout << (*queue.propose(Acknowledge{taken.ticket}).get() ? "in time" : "late") << std::endl;
 }

@@ -57,7 +57,7 @@ TEST(LibraryNodes, AWaitEndsAtItsDeadlineByCancellationOrWithoutAMajority) {
   const auto cancelled = cluster.wait_for(NodeId{1}, "never", {.cancel = source.get_token()});
   const auto cut_off = cluster.wait_for(NodeId{1}, "never");
   const Instant began = cluster.world.now();
-  EXPECT_EQ(cluster.await(cluster.wait_for(NodeId{1}, "never", {.deadline = 12s})).refusal,
+  EXPECT_EQ(cluster.await(cluster.wait_for(NodeId{1}, "never", {.timeout = 12s})).refusal,
             Refusal::kTimedOut);
   EXPECT_EQ(std::chrono::round<std::chrono::seconds>(cluster.world.now() - began), 12s);
   source.request_stop();
