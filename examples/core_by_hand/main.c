@@ -3,7 +3,7 @@
 //
 // The disk is a piece of memory, the state machine a number, the network an array, and the clock a
 // variable. The function `carry_out` shows everything that a program must do for the core.
-#include <quorate/quorate.h>
+#include <quorate/c.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

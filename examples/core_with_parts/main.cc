@@ -2,7 +2,7 @@
 //
 // `File` stores the log, and a `Send` function is the network. Replace them with your own code.
 #include <fcntl.h>
-#include <quorate/quorate.h>
+#include <quorate/c.h>
 #include <unistd.h>
 
 #include <algorithm>

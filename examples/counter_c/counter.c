@@ -6,7 +6,7 @@
  * It reads commands from standard input: `add N` works only on the leader, `get` and `status` on
  * every member. */
 #include <inttypes.h>
-#include <quorate/quorate.h>
+#include <quorate/c.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -78,7 +78,7 @@ static int load_counter(void* machine, const char* folder, const void* position,
   return read != 1;
 }
 
-static uint64_t hash_counter(void* machine) { return (uint64_t)*(int64_t*)machine; }
+static uint64_t hash_counter(void* machine) { return (uint64_t) * (int64_t*)machine; }
 
 static const quorate_machine counter = {.version = QUORATE_ABI_VERSION,
                                         .size = sizeof(quorate_machine),

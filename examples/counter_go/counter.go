@@ -9,7 +9,7 @@ package main
 
 /*
 #cgo pkg-config: quorate
-#include <quorate/quorate.h>
+#include <quorate/c.h>
 #include <stdlib.h>
 
 // The functions of the state machine, which are written in Go.

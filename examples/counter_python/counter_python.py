@@ -4,7 +4,7 @@
     counter_python.py DIRECTORY ADDRESS [--new] MEMBER_ADDRESS...
 
 It reads commands from standard input: `add N` works only on the leader, `get` and `status` on every member.
-It calls the C interface (quorate.h) of libquorate.so, which must be installed or in LD_LIBRARY_PATH.
+It calls the C interface (quorate/c.h) of libquorate.so, which must be installed or in LD_LIBRARY_PATH.
 """
 
 import ctypes
@@ -14,7 +14,7 @@ import re
 import sys
 from ctypes import POINTER, byref, c_char_p, c_int, c_size_t, c_uint32, c_uint64, c_void_p, sizeof
 
-# ---- The declarations of quorate.h that this program needs
+# ---- The declarations of quorate/c.h that this program needs
 
 ABI_VERSION = START_NEW = READ_LINEARIZABLE = GROUP = 1
 

@@ -15,8 +15,8 @@
 
 #include "base/result.h"
 #include "env/mutex.h"
+#include "quorate/c.h"
 #include "quorate/event.h"
-#include "quorate/quorate.h"
 
 namespace quorate::abi {
 

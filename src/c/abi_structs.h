@@ -9,11 +9,11 @@
 
 #include "base/result.h"
 #include "c/abi_helpers.h"
+#include "quorate/c.h"
 #include "quorate/event.h"
 #include "quorate/group_status.h"
 #include "quorate/options.h"
 #include "quorate/outcome.h"
-#include "quorate/quorate.h"
 #include "quorate/result.h"
 
 namespace quorate::abi {

@@ -9,7 +9,7 @@
 #include "c/core_config.h"
 #include "c/core_driver.h"
 #include "env/mutex.h"
-#include "quorate/quorate.h"
+#include "quorate/c.h"
 
 namespace quorate::abi {
 namespace {

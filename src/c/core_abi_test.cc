@@ -1,5 +1,5 @@
 // Tests what the C tests (tests/packages/c) do not cover: the lifetime of outputs, deadlines,
-// bugs in the core, and threads. Uses only quorate.h.
+// bugs in the core, and threads. Uses only quorate/c.h.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -10,7 +10,7 @@
 #include <thread>
 #include <vector>
 
-#include "quorate/quorate.h"
+#include "quorate/c.h"
 
 // All sanitizers define this function. Without a sanitizer, its address is null.
 extern "C" [[gnu::weak]] void __sanitizer_set_report_path(const char* path);
@@ -343,7 +343,7 @@ TEST(CoreAbi, FrequentReportsOfAnUnreachablePeerCountOnce) {
   EXPECT_GE(leader.sent.size(), 1U);
 }
 
-// quorate.h promises that the leader sends a snapshot again only after snapshot_resend_us.
+// quorate/c.h promises that the leader sends a snapshot again only after snapshot_resend_us.
 TEST(CoreAbi, ALostMessageDoesNotRepeatTheSnapshot) {
   quorate_core_config config = config_of(1);
   config.snapshot_resend_us = 60'000'000;

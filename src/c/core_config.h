@@ -3,7 +3,7 @@
 
 #include "c/abi_helpers.h"
 #include "c/memory_storage.h"
-#include "quorate/quorate.h"
+#include "quorate/c.h"
 #include "quorate/time.h"
 #include "raft/test_options.h"
 

@@ -18,7 +18,7 @@
 #include "c/abi_helpers.h"
 #include "c/core_config.h"
 #include "c/memory_storage.h"
-#include "quorate/quorate.h"
+#include "quorate/c.h"
 #include "raft/fail_stop.h"
 
 namespace quorate::abi {

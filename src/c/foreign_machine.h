@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "quorate/quorate.h"
+#include "quorate/c.h"
 #include "quorate/state_machine.h"
 
 namespace quorate::abi {

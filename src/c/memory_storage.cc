@@ -9,7 +9,7 @@ namespace quorate::abi {
 namespace {
 
 constexpr std::size_t kSnapshotChecksum = 8;
-constexpr std::size_t kMaxEntryOverhead = 60;  // the overhead of an entry (quorate.h)
+constexpr std::size_t kMaxEntryOverhead = 60;  // the overhead of an entry (quorate/c.h)
 
 std::uint64_t checksum_for(NodeId self, const Bytes& snapshot) {
   return wire::checksum_of(snapshot.text()) ^ self.value() * 0x9e3779b97f4a7c15U;

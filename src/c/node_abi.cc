@@ -11,8 +11,8 @@
 #include "c/abi_helpers.h"
 #include "c/abi_structs.h"
 #include "c/foreign_machine.h"
+#include "quorate/c.h"
 #include "quorate/node.h"
-#include "quorate/quorate.h"
 #include "quorate/raft/bytes.h"
 #include "runtime/common/user_callback.h"
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "c/foreign_machine.h"
-#include "quorate/quorate.h"
+#include "quorate/c.h"
 #include "tests/support/api_fixture.h"
 
 namespace quorate::abi {

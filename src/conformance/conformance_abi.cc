@@ -6,8 +6,8 @@
 #include "c/abi_helpers.h"
 #include "c/abi_structs.h"
 #include "c/foreign_machine.h"
+#include "quorate/c.h"
 #include "quorate/conformance.h"
-#include "quorate/quorate.h"
 
 namespace quorate::abi {
 namespace {

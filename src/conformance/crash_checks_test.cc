@@ -11,8 +11,8 @@
 #include <sstream>
 #include <thread>
 
+#include "quorate/c.h"
 #include "quorate/conformance.h"
-#include "quorate/quorate.h"
 
 namespace quorate::conformance {
 namespace {

@@ -1,6 +1,6 @@
 /* A small user's program in C. It runs a core that is the only member of its group, and applies a
    command. */
-#include <quorate/quorate.h>
+#include <quorate/c.h>
 #include <stdio.h>
 
 static quorate_error error;

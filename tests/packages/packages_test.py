@@ -213,7 +213,7 @@ def test_each_installed_header_compiles_alone(installed):
 
     def alone(header):
         source = f'#include "quorate/{header}"\n'
-        language = ("c", "-std=c11") if header == "quorate.h" or header.startswith("c/") else ("c++", "-std=c++20")
+        language = ("c", "-std=c11") if header == "c.h" or header.startswith("c/") else ("c++", "-std=c++20")
         return subprocess.run(["c++", "-x", *language, "-Wall", "-Wextra", "-Wconversion", "-Wpedantic", "-Werror",
                                "-fsyntax-only", f"-I{include}", "-"], input=source, capture_output=True, text=True)
 

@@ -1,5 +1,5 @@
 // The part of the C interface that cores and nodes share: the version, results and errors.
-// Programs include quorate/quorate.h, which has the rules for all functions.
+// Programs include quorate/c.h, which has the rules for all functions.
 #ifndef QUORATE_C_COMMON_H
 #define QUORATE_C_COMMON_H
 

@@ -1,5 +1,5 @@
 // The C interface of the core. It is experimental: a minor release may change or remove it, and its
-// formats. Programs include quorate/quorate.h, which has the rules for all functions.
+// formats. Programs include quorate/c.h, which has the rules for all functions.
 //
 // A `quorate_core` is one member of one Raft group. It has no threads, clocks, callbacks, files or
 // sockets. The program reports events to it, which changes only memory. Then quorate_core_take()

@@ -1,4 +1,4 @@
-// The C interface of a node. Programs include quorate/quorate.h, which has the rules for all
+// The C interface of a node. Programs include quorate/c.h, which has the rules for all
 // functions.
 //
 // A node's acknowledged commands survive the loss of any minority of the members, and a crash or

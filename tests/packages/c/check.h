@@ -1,7 +1,7 @@
 // The checks of the C tests.
 #pragma once
 
-#include <quorate/quorate.h>
+#include <quorate/c.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,6 @@
-// Tests the core in quorate.h from C11: three cores elect a leader, replicate, take snapshots and
+// Tests the core in quorate/c.h from C11: three cores elect a leader, replicate, take snapshots and
 // restart. Then passes invalid arguments to all functions.
-#include <quorate/quorate.h>
+#include <quorate/c.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

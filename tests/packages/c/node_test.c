@@ -1,10 +1,10 @@
-// Tests the node in quorate.h from C11: nodes replicate, read, take snapshots and restart, also
+// Tests the node in quorate/c.h from C11: nodes replicate, read, take snapshots and restart, also
 // when several threads use them. Then passes invalid arguments to all functions.
 #define _POSIX_C_SOURCE 200809L
 #include <arpa/inet.h>
 #include <inttypes.h>
 #include <pthread.h>
-#include <quorate/quorate.h>
+#include <quorate/c.h>
 #include <sched.h>
 #include <stdatomic.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* Runs the C code in docs/library/c-abi.md. It defines the functions that the page leaves to its
    reader. Then it runs a node that is alone, and three cores. */
-#include <quorate/quorate.h>
+#include <quorate/c.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

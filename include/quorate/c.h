@@ -1,4 +1,4 @@
-// quorate.h: the C interface of Quorate, also for other languages that can call C. It has two
+// quorate/c.h: the C interface of Quorate, also for other languages that can call C. It has two
 // levels. A `quorate_node` stores its data in a directory, communicates with other nodes, and calls
 // your state machine. A `quorate_core` is only the Raft algorithm: your program provides the
 // storage, the network and the clock. This header includes all three parts of the interface:
@@ -37,11 +37,11 @@
 //            the core uses the previous time. A node has its own clock, and its times are in
 //            milliseconds.
 //   Indexes  The first entry of the log has index 1. 0 means "none" for ids, terms and indexes.
-#ifndef QUORATE_QUORATE_H
-#define QUORATE_QUORATE_H
+#ifndef QUORATE_C_H
+#define QUORATE_C_H
 
 #include "quorate/c/common.h"
 #include "quorate/c/core.h"
 #include "quorate/c/node.h"
 
-#endif  // QUORATE_QUORATE_H
+#endif  // QUORATE_C_H
