@@ -118,7 +118,7 @@ groups:
       - alert: QuorateDiskFull
         expr: |
           max_over_time(quorate_store_disk_full{job=~"quorate.*"}[5m]) == 1
-          or max_over_time(quorate_log_disk_full{job=~"quorate.*"}[5m]) == 1
+          or max_over_time(quorate_wal_disk_full{job=~"quorate.*"}[5m]) == 1
         labels:
           severity: critical
         annotations:
@@ -205,20 +205,20 @@ groups:
           runbook: docs/server/monitoring.md#quoratecorruption
 
       - alert: QuorateStoreFaulty
-        expr: quorate_store_damaged{job=~"quorate.*"} + quorate_store_differs{job=~"quorate.*"} > 0
+        expr: quorate_store_damaged{job=~"quorate.*"} + quorate_store_diverged{job=~"quorate.*"} > 0
         labels:
           severity: critical
         annotations:
           summary: "The store of {{ $labels.instance }} is damaged, or differs from another member's."
           runbook: docs/server/monitoring.md#quoratestorefaulty
 
-      - alert: QuorateOutvotedStore
-        expr: quorate_outvoted_stores{job=~"quorate.*"} > 0
+      - alert: QuorateStoreQuarantined
+        expr: quorate_quarantined_stores{job=~"quorate.*"} > 0
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} keeps the outvoted store {{ $labels.folder }}."
-          runbook: docs/server/monitoring.md#quorateoutvotedstore
+          summary: "{{ $labels.instance }} keeps the quarantined store {{ $labels.directory }}."
+          runbook: docs/server/monitoring.md#quoratestorequarantined
 
       - alert: QuorateMemberRepaired
         expr: increase(quorate_repairs_total{job=~"quorate.*", kind=~"store|replaced"}[1h]) > 0

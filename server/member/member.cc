@@ -206,7 +206,7 @@ Result<void> Member::open() {
   const auto repairs = read_repair_history(env_.files(), config_);
   QUORATE_RETURN_IF_ERROR(repairs);
   backend_->stats().set_repairs(*repairs);
-  backend_->stats().set_outvoted_stores(repair_.outvoted_stores());
+  backend_->stats().set_quarantined_stores(repair_.quarantined_stores());
   make_services(*trace);
   if (const auto opened = open_runtime(runtime); !opened) {
     return on_open_failed(opened.error());
@@ -487,7 +487,7 @@ Result<void> Member::run_checks(const Result<Status>& status) {
     runtime_log_->end_grace_period();
   }
   repair_.retry_read();
-  backend_->stats().set_outvoted_stores(repair_.outvoted_stores());
+  backend_->stats().set_quarantined_stores(repair_.quarantined_stores());
   publish();
   measure_resources();
   QUORATE_RETURN_IF_ERROR(check_store_resumes());
@@ -670,7 +670,7 @@ Result<void> Member::on_turn_to_repair() {
 
 // The store may be the right one after all. So it is flushed, and is then complete without the log.
 Result<void> Member::on_outvoted(const std::string& why) {
-  log_.error("this member is outvoted", {{"reason", why}});
+  log_.error("this member has diverged from the majority", {{"reason", why}});
   backend_->read_store(Freshness::kImmediate,
                        [why, done = while_running(&Member::on_outvoted_store_flushed)](
                            const rpc::Status& status, kv::Store* store) {

@@ -592,7 +592,7 @@ Decision decide_store(const ServerConfig& config, const LocalState& local, const
     return {Action::kResume};
   }
   if (!store.obstacle.empty()) {
-    return is_outvoted ? stop("the store is outvoted, but " + store.obstacle)
+    return is_outvoted ? stop("the store has diverged, but " + store.obstacle)
                        : Decision{Action::kResume, store.obstacle};
   }
   QUORATE_ASSERT(!(is_outvoted && store.has_own_copy));
@@ -605,7 +605,7 @@ Decision decide_store(const ServerConfig& config, const LocalState& local, const
     return {Action::kRepair};
   }
   if (is_outvoted) {
-    return wait("its store is outvoted, and no other member reports an intact store");
+    return wait("its store has diverged, and no other member reports an intact store");
   }
   return {
       Action::kResume,

@@ -28,7 +28,7 @@ constexpr std::int64_t kMaxRepairsPerDay = 3;
 constexpr std::int64_t kSecondsPerDay = 86'400;
 
 constexpr std::string_view kDamagedPrefix = "store.damaged";
-constexpr std::string_view kOutvotedPrefix = "store.outvoted-";
+constexpr std::string_view kQuarantinedPrefix = "store.quarantined-";
 
 // ---- Markers
 
@@ -276,7 +276,7 @@ Result<void> StoreRepair::set_store_aside() {
   QUORATE_RETURN_IF_ERROR(write_marker(files, node, marker::kStoreRepair, ""));
   std::string name{kDamagedPrefix};
   if (!old.may_be_deleted()) {
-    name = fmt::format("{}{}", kOutvotedPrefix, fault_date_);
+    name = fmt::format("{}{}", kQuarantinedPrefix, fault_date_);
     QUORATE_RETURN_IF_ERROR(discard_folder(files, lock->snapshots()));
   }
   const std::string member = env::parent_of(config_.store_directory);
@@ -299,7 +299,8 @@ Result<void> check_has_store(env::Files& files, const std::string& node_director
   const StoreCondition condition = recorded_in(*markers).condition;
   if (!condition.may_be_forced()) {
     return invalid(
-        "the store of this member is outvoted. Force another member, or restore the snapshot that "
+        "the store of this member has diverged from the majority. Force another member, or restore "
+        "the snapshot that "
         "`quorate snapshot extract` writes from this store");
   }
   if (!condition.is_rebuilding) {
@@ -459,12 +460,12 @@ void StoreRepair::on_caught_up() {
   log_.info("the store is repaired");
 }
 
-std::vector<std::string> StoreRepair::outvoted_stores() {
-  if (!may_have_outvoted_stores_) {
+std::vector<std::string> StoreRepair::quarantined_stores() {
+  if (!may_have_quarantined_stores_) {
     return {};
   }
-  const auto folders = old_stores(env_.files(), config_, kOutvotedPrefix);
-  may_have_outvoted_stores_ = !folders || !folders->empty();
+  const auto folders = old_stores(env_.files(), config_, kQuarantinedPrefix);
+  may_have_quarantined_stores_ = !folders || !folders->empty();
   return folders.value_or(std::vector<std::string>{});
 }
 

@@ -3,9 +3,9 @@
 //
 //     step                      what a start finds afterwards
 //     record_fault()            the marker `store-fault`
-//     set_store_aside()         the marker `store-repair`, and store.damaged or store.outvoted-DATE
-//     the runtime gets a copy   the same, and a new store
-//     on_caught_up()            the new store; an outvoted store stays until an operator deletes it
+//     set_store_aside()         the marker `store-repair`, and store.damaged or
+//     store.quarantined-DATE the runtime gets a copy   the same, and a new store on_caught_up() the
+//     new store; an outvoted store stays until an operator deletes it
 //
 // A start continues the repair after a crash. The log, with the identity and the vote of the
 // member, stays as it is.
@@ -74,7 +74,7 @@ class StoreRepair {
     return condition().needs_replacement() && !was_damaged_at_start_;
   }
   // Returns the folders of the outvoted stores that an operator has not deleted yet.
-  std::vector<std::string> outvoted_stores();
+  std::vector<std::string> quarantined_stores();
 
  private:
   [[nodiscard]] std::int64_t date_now() const;
@@ -97,7 +97,7 @@ class StoreRepair {
   bool has_fault_recurred_ = false;  // this run has met an error of the store
   bool was_damaged_at_start_ = false;
   bool is_dispute_recorded_ = false;
-  bool may_have_outvoted_stores_ = true;
+  bool may_have_quarantined_stores_ = true;
 };
 
 // Fails if the member in this directory must not continue alone, because it has no usable store.

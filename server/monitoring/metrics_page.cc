@@ -165,18 +165,18 @@ void add_repairs(PrometheusWriter& text, const ServerStats::Values& values) {
                                           [](const Repair& each) { return name_of(each.kind); });
     text.add(static_cast<double>(count), label("kind", std::string{kind}));
   }
-  const std::vector<std::string>& outvoted = values.outvoted_stores;
+  const std::vector<std::string>& outvoted = values.quarantined_stores;
   text.begin(
-      "quorate_outvoted_stores", MetricKind::kGauge,
-      "Outvoted stores that wait for an operator to delete them. The label names the oldest.");
+      "quorate_quarantined_stores", MetricKind::kGauge,
+      "Quarantined stores that wait for an operator to delete them. The label names the oldest.");
   text.add(static_cast<double>(outvoted.size()),
-           label("folder", outvoted.empty() ? "none" : outvoted.front()));
+           label("directory", outvoted.empty() ? "none" : outvoted.front()));
 }
 
 void add_member_condition(PrometheusWriter& text, const MemberCondition& condition) {
   text.gauge("quorate_store_disk_full", "1 while the disk of the store is full.",
              condition.store_is_full.load());
-  text.gauge("quorate_log_disk_full", "1 while the disk of the Raft log is full.",
+  text.gauge("quorate_wal_disk_full", "1 while the disk of the Raft log is full.",
              condition.log_is_full.load());
 }
 
@@ -184,7 +184,7 @@ void add_store_condition(PrometheusWriter& text, const StoreCondition& condition
   text.gauge("quorate_store_damaged",
              "1 while a file of the store is damaged, or has been unreadable for a minute.",
              condition.is_damaged());
-  text.gauge("quorate_store_differs",
+  text.gauge("quorate_store_diverged",
              "1 while the store differs from another voter's, and no majority has decided.",
              condition.is_disputed());
   text.gauge("quorate_store_under_repair", "1 while this member replaces its store by a copy.",

@@ -83,9 +83,9 @@ void ServerStats::set_repairs(std::vector<Repair> repairs) {
   values_.repairs = std::move(repairs);
 }
 
-void ServerStats::set_outvoted_stores(std::vector<std::string> folders) {
+void ServerStats::set_quarantined_stores(std::vector<std::string> folders) {
   const MutexLock lock{mutex_};
-  values_.outvoted_stores = std::move(folders);
+  values_.quarantined_stores = std::move(folders);
 }
 
 void ServerStats::set_members(std::vector<NodeId> members) {

@@ -92,8 +92,8 @@ class ServerStats {
     std::map<std::pair<NodeId, raft::Symptom>, std::uint64_t> slow_leaders;  // their handovers
     bool disk_is_low = false;    // the store is near this member's own limit, or above it
     bool memory_is_low = false;  // the index is near its share of the memory budget, or above it
-    std::vector<std::string> outvoted_stores;  // the folders that wait for an operator
-    std::vector<Repair> repairs;               // also those before the start, the oldest first
+    std::vector<std::string> quarantined_stores;  // the folders that wait for an operator
+    std::vector<Repair> repairs;                  // also those before the start, the oldest first
   };
 
   explicit ServerStats(SlowLimits limits = {}) : limits_(std::move(limits)) {}
@@ -115,7 +115,7 @@ class ServerStats {
   bool add_refused(const RefusedMember& member);
   // Returns the members that were refused during the last seconds.
   [[nodiscard]] std::vector<RefusedMember> refused_members(Instant now) const;
-  void set_outvoted_stores(std::vector<std::string> folders);
+  void set_quarantined_stores(std::vector<std::string> folders);
   void set_repairs(std::vector<Repair> repairs);
   void set_resources(Resources resources) {
     const MutexLock lock{mutex_};

@@ -57,7 +57,7 @@ void add_times(PrometheusWriter& text, const std::string& self, const EventPubli
   for (std::size_t kind = 0; kind < kNames.size(); ++kind) {
     text.add(answers[kind], self + "," + label("kind", kNames[kind]));
   }
-  text.begin("quorate_log_sync_duration_seconds", MetricKind::kHistogram,
+  text.begin("quorate_wal_fsync_duration_seconds", MetricKind::kHistogram,
              "Time to make a write to the log durable.");
   text.add(publisher.syncs(), self);
   const std::vector<Histogram> machine_work = publisher.machine_work();

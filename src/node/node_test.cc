@@ -710,7 +710,7 @@ TEST_F(ApiTest, EventsAndMetricsReportTheFirstCommand) {
   EXPECT_THAT(metrics, HasSubstr(R"(quorate_apply_duration_seconds_bucket{node="1",le="5e-05"})"));
   for (const char* const each :
        {R"(quorate_request_duration_seconds_bucket{node="1",kind="command",le="+Inf"} )",
-        R"(quorate_log_sync_duration_seconds_count{node="1"} )",
+        R"(quorate_wal_fsync_duration_seconds_count{node="1"} )",
         R"(quorate_apply_duration_seconds_count{node="1"} )"}) {
     const auto sample = metrics.find(each);
     ASSERT_NE(sample, std::string::npos) << each;

@@ -30,13 +30,13 @@ from kubelet import (STATE, create, folder_of, import_archive, import_program, k
 pytestmark = pytest.mark.night
 # Each bad setting has a part of its error.
 BAD_VALUES = {"replicas=0": "replicas", "replicas=three": "replicas", "replicaCount=3": "replicaCount",
-              "storage.size=8m": "size", "storage.folder=..": "folder", "auth.password=secret": "password",
+              "storage.size=8m": "size", "storage.directory=..": "directory", "auth.password=secret": "password",
               "image.repository=": "Set image.repository", "extraArgs={--data-dir=/tmp}": "Remove --data-dir",
               "extraArgs={--force-new-cluster}": "Remove --force-new-cluster", "backup.retention=1w": "retention",
-              "initialClusterState=old": "initialClusterState", "restore.enabled=true,restore.at=5": "Set storage.folder",
-              "restore.enabled=true,storage.folder=new": "either restore.at or",
-              "restore.enabled=true,storage.folder=new,restore.at=5,restore.snapshot=a.db": "either restore.at or",
-              "restore.enabled=true,storage.folder=new,restore.at=10m": "a fixed moment"}
+              "initialClusterState=old": "initialClusterState", "restore.enabled=true,restore.at=5": "Set storage.directory",
+              "restore.enabled=true,storage.directory=new": "either restore.at or",
+              "restore.enabled=true,storage.directory=new,restore.at=5,restore.snapshot=a.db": "either restore.at or",
+              "restore.enabled=true,storage.directory=new,restore.at=10m": "a fixed moment"}
 REVISION_BUMP = 1_000_000_000
 
 
@@ -291,7 +291,7 @@ def test_the_recorder_reaches_the_members_and_is_not_taken_for_one(release):
 
 
 def test_a_release_either_restores_or_runs_pods_whichever_tool_renders_it(release):
-    settings = "backup.enabled=true", "storage.folder=new", "restore.at=1000000007"
+    settings = "backup.enabled=true", "storage.directory=new", "restore.at=1000000007"
     restoring, running = (release.objects(*settings, f"restore.enabled={each}") for each in ("true", "false"))
     for objects, replicas in (restoring, [0, 0]), (running, [3, 1]):
         assert [objects["StatefulSet", name]["spec"]["replicas"] for name in ("quorate", "quorate-backup")] == replicas
@@ -484,16 +484,16 @@ def test_the_backup_undoes_a_deletion_and_is_restored_only_once(release):
     assert "quorate_backup_lag_seconds" in execute("curl", f"{get('pod quorate-backup-0')['status']['podIP']}:2381/metrics")
 
     # A rollback gives up a restore that has failed.
-    output = release.restore("upgrade --reuse-values", "restore.at=2001-01-01T00:00:00Z", "storage.folder=restored-1")
+    output = release.restore("upgrade --reuse-values", "restore.at=2001-01-01T00:00:00Z", "storage.directory=restored-1")
     assert "UPGRADE FAILED" in output and "2001-01-01" in output, output
     execute("helm", "rollback", "quorate", "1")
     release.wait_for_rollout(3)
     assert release.values_of("key") == ["changed"] * 3
 
     set_password(release, "second")
-    output = release.restore("upgrade --reuse-values", f"restore.at={saved}", "storage.folder=restored-1")
+    output = release.restore("upgrade --reuse-values", f"restore.at={saved}", "storage.directory=restored-1")
     assert "restored revision" in output, output
-    check_refusal(release.upgrade("restore.enabled=false", "storage.folder=quorate", check=False), "Set storage.folder=restored-1")
+    check_refusal(release.upgrade("restore.enabled=false", "storage.directory=quorate", check=False), "Set storage.directory=restored-1")
     release.upgrade("restore.enabled=false")
     release.wait_for_rollout(3)
     # The cluster has the data of the backup, and the password of the secret.
@@ -502,7 +502,7 @@ def test_the_backup_undoes_a_deletion_and_is_restored_only_once(release):
     assert revision > last + REVISION_BUMP
     assert "compacted" in release.etcdctl(0, f"get key --rev={saved}", check=False)
     assert len(release.wait_for_backup(revision)) == 2
-    check_refusal(release.upgrade("restore.enabled=true", check=False), "Set storage.folder to a new name")
+    check_refusal(release.upgrade("restore.enabled=true", check=False), "Set storage.directory to a new name")
 
     release.delete_volumes(0)
     release.wait_for_rollout(3)
@@ -513,7 +513,7 @@ def test_the_backup_undoes_a_deletion_and_is_restored_only_once(release):
     # Only the backup remains.
     release.uninstall()
     kubectl("delete pvc -l app.kubernetes.io/name=quorate")
-    output = release.restore("install", f"restore.at={revision}", "storage.folder=restored-2", "auth.secretName=quorate-root")
+    output = release.restore("install", f"restore.at={revision}", "storage.directory=restored-2", "auth.secretName=quorate-root")
     assert "restored revision" in output, output
     release.upgrade("restore.enabled=false")
     release.wait_for_rollout(3)
@@ -531,13 +531,13 @@ def test_a_snapshot_fills_a_new_release_and_a_failed_restore_founds_no_empty_clu
     release.uninstall()
     kubectl("delete pvc data-quorate-0")
 
-    output = release.restore("install", "restore.claim=files", "restore.snapshot=missing.db", "storage.folder=restored-1")
+    output = release.restore("install", "restore.claim=files", "restore.snapshot=missing.db", "storage.directory=restored-1")
     assert "INSTALLATION FAILED" in output and "/backup/missing.db" in output, output
     release.upgrade("restore.enabled=false")
     for number in range(3):
         release.wait_for_log(number, "founds none")
 
-    output = release.restore("upgrade --reuse-values", "restore.snapshot=saved.db", "storage.folder=restored-2")
+    output = release.restore("upgrade --reuse-values", "restore.snapshot=saved.db", "storage.directory=restored-2")
     assert "restored revision" in output, output
     release.upgrade("restore.enabled=false")
     release.wait_for_rollout(3)

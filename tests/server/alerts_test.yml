@@ -260,7 +260,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'quorate_store_disk_full{job="quorate", instance="a"}', values: '0x20'}
-      - {series: 'quorate_log_disk_full{job="quorate", instance="a"}', values: '1x20'}
+      - {series: 'quorate_wal_disk_full{job="quorate", instance="a"}', values: '1x20'}
     alert_rule_test:
       - alertname: QuorateDiskFull
         eval_time: 20m
@@ -459,7 +459,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'quorate_store_damaged{job="quorate", instance="a"}', values: '0x20'}
-      - {series: 'quorate_store_differs{job="quorate", instance="a"}', values: '1x20'}
+      - {series: 'quorate_store_diverged{job="quorate", instance="a"}', values: '1x20'}
     alert_rule_test:
       - alertname: QuorateStoreFaulty
         eval_time: 20m
@@ -472,28 +472,28 @@ tests:
     interval: 1m
     input_series:
       - {series: 'quorate_store_damaged{job="quorate", instance="a"}', values: '0x20'}
-      - {series: 'quorate_store_differs{job="quorate", instance="a"}', values: '0x20'}
+      - {series: 'quorate_store_diverged{job="quorate", instance="a"}', values: '0x20'}
     alert_rule_test:
       - {alertname: QuorateStoreFaulty, eval_time: 20m, exp_alerts: []}
 
-  - name: QuorateOutvotedStore fires while a member keeps such a store
+  - name: QuorateStoreQuarantined fires while a member keeps such a store
     interval: 1m
     input_series:
-      - {series: 'quorate_outvoted_stores{job="quorate", instance="a", folder="store.outvoted-7"}', values: '1x20'}
+      - {series: 'quorate_quarantined_stores{job="quorate", instance="a", directory="store.quarantined-7"}', values: '1x20'}
     alert_rule_test:
-      - alertname: QuorateOutvotedStore
+      - alertname: QuorateStoreQuarantined
         eval_time: 20m
         exp_alerts:
-          - exp_labels: {severity: warning, job: quorate, instance: a, folder: store.outvoted-7}
+          - exp_labels: {severity: warning, job: quorate, instance: a, directory: store.quarantined-7}
             exp_annotations:
-              summary: a keeps the outvoted store store.outvoted-7.
-              runbook: docs/server/monitoring.md#quorateoutvotedstore
-  - name: QuorateOutvotedStore does not fire without such a store
+              summary: a keeps the quarantined store store.quarantined-7.
+              runbook: docs/server/monitoring.md#quoratestorequarantined
+  - name: QuorateStoreQuarantined does not fire without such a store
     interval: 1m
     input_series:
-      - {series: 'quorate_outvoted_stores{job="quorate", instance="a", folder="none"}', values: '0x20'}
+      - {series: 'quorate_quarantined_stores{job="quorate", instance="a", directory="none"}', values: '0x20'}
     alert_rule_test:
-      - {alertname: QuorateOutvotedStore, eval_time: 20m, exp_alerts: []}
+      - {alertname: QuorateStoreQuarantined, eval_time: 20m, exp_alerts: []}
 
   - name: QuorateMemberRepaired fires if a member has replaced its store
     interval: 1m

@@ -129,15 +129,15 @@ def test_a_member_with_other_keys_is_outvoted_before_it_serves_and_keeps_its_sto
     assert c.log().count("ready to serve client requests") == 1
 
     # The old store can be read while the member runs.
-    kept, = c.data.glob("member/store.outvoted-*")
-    assert c.metric(f'quorate_outvoted_stores{{folder="{kept}"}}') == 1
+    kept, = c.data.glob("member/store.quarantined-*")
+    assert c.metric(f'quorate_quarantined_stores{{directory="{kept}"}}') == 1
     output_of(quorate, "snapshot", "extract", kept, folder / "kept.snap")
     restored, = cluster.define("r")
     output_of(*restored.restore_command(folder / "kept.snap"))
     restored.start()
     assert restored.get("k") == f"value {list(stores).index(position)}"
     shutil.rmtree(kept)
-    until(lambda: 'quorate_outvoted_stores{folder="none"} 0' in c.page("/metrics"))
+    until(lambda: 'quorate_quarantined_stores{directory="none"} 0' in c.page("/metrics"))
 
 
 def assert_is_repaired(member, why, value):

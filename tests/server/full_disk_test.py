@@ -101,7 +101,7 @@ def test_one_full_disk_pauses_only_its_member(cluster, disk, role):
     def has_paused():
         answer = put_large_value(healthy)  # can fail while the leader changes
         assert "space exceeded" not in str(answer)
-        if not full.metric("quorate_store_disk_full") + full.metric("quorate_log_disk_full"):
+        if not full.metric("quorate_store_disk_full") + full.metric("quorate_wal_disk_full"):
             with contextlib.suppress(OSError):  # the member frees its spare files, which can be enough to continue
                 fill(disk, f"ballast-{secrets.token_hex()}")
             return False

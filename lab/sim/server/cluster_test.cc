@@ -411,12 +411,12 @@ TEST_F(StoreMembers, AnIdleLeaderWithOtherChangesFetchesANewStore) {
 
 TEST_F(StoreMembers, AnOutvotedStoreIsKeptAndReportedUntilAnOperatorDeletesIt) {
   const auto reported = [&] {
-    return member(follower)->backend().stats().values().outvoted_stores;
+    return member(follower)->backend().stats().values().quarantined_stores;
   };
   for (std::size_t count = 1; count <= 2; ++count) {
     diverge(follower);
     expect_repair(follower, "differs", count);
-    EXPECT_THAT(files_of(follower, "/store.outvoted-"),
+    EXPECT_THAT(files_of(follower, "/store.quarantined-"),
                 testing::Contains(testing::EndsWith("/image")).Times(static_cast<int>(count)));
   }
   ASSERT_THAT(reported(), testing::SizeIs(2));

@@ -23,7 +23,7 @@ storage:
   className: ""
   # The data directory on each volume. Each restore needs a new name, which you then keep. With
   # another name than `quorate`, the members never found an empty cluster.
-  folder: quorate
+  directory: quorate
 
 # Records every change on a volume of its own, which remains after `helm uninstall`.
 backup:
@@ -41,7 +41,7 @@ backup:
       memory: 128Mi
 
 restore:
-  # Stops all members, and restores a backup into `storage.folder`. Turn this off to start them.
+  # Stops all members, and restores a backup into `storage.directory`. Turn this off to start them.
   enabled: false
   # The moment to restore: a revision, or a time such as 2026-12-30T18:23:22Z.
   at: ""

@@ -27,7 +27,7 @@ std::string metrics_of(const RecorderStatus& status, Time now) {
              seconds(status.last_new_history));
   page.gauge("quorate_backup_gap_timestamp_seconds", "When the last gap ended, or 0.",
              seconds(status.last_gap));
-  page.gauge("quorate_backup_folder_bytes", "The size of the finished files.",
+  page.gauge("quorate_backup_size_bytes", "The size of the finished files.",
              status.folder_bytes.load());
   return page.take();
 }

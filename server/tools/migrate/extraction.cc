@@ -37,7 +37,8 @@ Result<void> check_member(env::Files& files, const MemberPaths& paths) {
     if (files.exists(env::join(paths.quorate_node(), server::marker::kStoreRepair))) {
       return invalid(fmt::format(
           "the member in {0} has set its store aside, and has not replaced it yet; use another "
-          "member, or give the folder of the old store instead: {1}.damaged or {1}.outvoted-DATE",
+          "member, or give the folder of the old store instead: {1}.damaged or "
+          "{1}.quarantined-DATE",
           paths.data_dir, paths.quorate_store()));
     }
     return {};

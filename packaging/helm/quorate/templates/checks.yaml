@@ -7,8 +7,8 @@
   {{- fail (printf "With backup.enabled, the name %s must have at most 45 characters. Choose another name for the release." $name) }}
 {{- end }}
 
-{{- $folder := .Values.storage.folder }}
-{{- $needsFolder := "A restore needs a data directory that no member has used. Set storage.folder to a new name, such as restored-1 or restored-2." }}
+{{- $folder := .Values.storage.directory }}
+{{- $needsFolder := "A restore needs a data directory that no member has used. Set storage.directory to a new name, such as restored-1 or restored-2." }}
 {{- if .Values.restore.enabled }}
   {{- if eq (empty .Values.restore.at) (empty .Values.restore.snapshot) }}
     {{- fail "Set either restore.at or restore.snapshot, and leave the other one empty." }}
@@ -33,13 +33,13 @@
   {{- if lt (int $.Values.replicas) $members }}
     {{- fail (printf "The cluster has %d members. %s" $members (include "quorate.howToShrink" $)) }}
   {{- end }}
-  {{- $oldFolder := dig "metadata" "annotations" "quorate/folder" $folder . }}
+  {{- $oldFolder := dig "metadata" "annotations" "quorate/directory" $folder . }}
   {{- $wasRestoring := eq (dig "metadata" "annotations" "quorate/restoring" "" .) "true" }}
   {{- if and $.Values.restore.enabled (not $wasRestoring) (eq $folder $oldFolder) }}
     {{- fail $needsFolder }}
   {{- end }}
   {{- if and (not $.Values.restore.enabled) (ne $folder $oldFolder) }}
-    {{- fail (printf "The data is in the folder %s, which only a restore changes. Set storage.folder=%s. To give up a restore, use `helm rollback`." $oldFolder $oldFolder) }}
+    {{- fail (printf "The data is in the folder %s, which only a restore changes. Set storage.directory=%s. To give up a restore, use `helm rollback`." $oldFolder $oldFolder) }}
   {{- end }}
 {{- else }}
   {{- /* The volumes remain after `helm uninstall`. */}}

@@ -13,10 +13,10 @@ metadata:
   labels: {{- include "quorate.labels" . | nindent 4 }}
   annotations:
     quorate/members: {{ quote .Values.replicas }}
-    quorate/folder: {{ quote .Values.storage.folder }}
+    quorate/directory: {{ quote .Values.storage.directory }}
     quorate/restoring: {{ quote .Values.restore.enabled }}
 data:
   ETCD_INITIAL_CLUSTER: {{ join "," $members }}
-  {{- if eq .Values.storage.folder "quorate" }}
+  {{- if eq .Values.storage.directory "quorate" }}
   ETCD_INITIAL_CLUSTER_STATE: {{ .Values.initialClusterState | default "new" }}
   {{- end }}

@@ -78,10 +78,10 @@ spec:
             # `quorate backup restore` has raised the revision, and marked it as compacted.
             - /tmp/snapshot.db
             {{- end }}
-            - --data-dir=/data/{{ .Values.storage.folder }}
+            - --data-dir=/data/{{ .Values.storage.directory }}
             - --name={{ $name }}-0
             - --initial-advertise-peer-urls=https://{{ $name }}-0.{{ include "quorate.domain" . }}:2380
-            - --initial-cluster-token={{ .Values.storage.folder }}
+            - --initial-cluster-token={{ .Values.storage.directory }}
           resources: {{ toJson .Values.resources }}
           volumeMounts:
             - {name: backup, mountPath: /backup, readOnly: true}

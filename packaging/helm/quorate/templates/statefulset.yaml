@@ -42,13 +42,13 @@ spec:
             - quorate
             - serve
             - --name=$(POD)
-            - --data-dir=/data/{{ .Values.storage.folder }}
+            - --data-dir=/data/{{ .Values.storage.directory }}
             # With an empty volume, the member founds the cluster, joins it, or replaces itself.
             - --self-heal
-            {{- if ne .Values.storage.folder "quorate" }}
+            {{- if ne .Values.storage.directory "quorate" }}
             # Only a restore creates this cluster. The token keeps empty members out of the old one.
             - --initial-cluster-state=existing
-            - --initial-cluster-token={{ .Values.storage.folder }}
+            - --initial-cluster-token={{ .Values.storage.directory }}
             {{- end }}
             - --listen-client-urls={{ $scheme }}://0.0.0.0:2379
             - --listen-peer-urls=https://0.0.0.0:2380
