@@ -33,8 +33,8 @@ constexpr std::chrono::minutes kShrinkTime{1};
 constexpr std::uint64_t kEnoughSeeds = 100;
 // In a run with fewer requests, it is not an error if most of them fail.
 constexpr std::size_t kEnoughRequests = 100;
-// --quiet divides the request rate of the clients by this factor.
-constexpr int kQuietPauses = 20;
+// --low-load divides the request rate of the clients by this factor.
+constexpr int kLowLoadFactor = 20;
 
 struct Arguments {
   std::uint64_t seed = 1;
@@ -43,8 +43,8 @@ struct Arguments {
   std::string length = "15s";
   unsigned jobs = 1;
   bool server = false;
-  bool calm = false;
-  bool quiet = false;
+  bool no_faults = false;
+  bool low_load = false;
   bool disk_faults = false;
   bool tls = false;
   bool trace = false;
@@ -72,14 +72,14 @@ simenv::RunReport run_nodes(const Arguments& arguments, std::uint64_t seed) {
   simenv::ClusterSetup setup = simenv::draw_cluster(seed, arguments.disk_faults);
   setup.nodes = arguments.nodes != 0 ? arguments.nodes : setup.nodes;
   setup.length = arguments.time;
-  setup.faults = !arguments.calm;
+  setup.faults = !arguments.no_faults;
   setup.only_faults = all_or(arguments.faults);
-  if (arguments.quiet) {
-    setup.pause *= kQuietPauses;
+  if (arguments.low_load) {
+    setup.pause *= kLowLoadFactor;
     // Lowers the snapshot thresholds, too. Otherwise, a node would rarely need a snapshot.
-    setup.snapshot_after_bytes /= kQuietPauses;
+    setup.snapshot_after_bytes /= kLowLoadFactor;
     if (setup.core.compaction_tail != raft::kUnlimitedTail) {
-      setup.core.compaction_tail /= kQuietPauses;
+      setup.core.compaction_tail /= kLowLoadFactor;
     }
   }
   setup.uses_tls = arguments.tls;
@@ -102,10 +102,10 @@ simenv::RunReport run_server(const Arguments& arguments, std::uint64_t seed) {
   setup.users = seed % 2 == 0 ? kUsers : 0;
   setup.self_heals = seed % 4 == 3 && setup.members >= 3;
   setup.replaces_members =
-      (seed % 3 == 1 || arguments.disk_faults) && !arguments.calm && !setup.self_heals;
-  setup.faults = !arguments.calm;
+      (seed % 3 == 1 || arguments.disk_faults) && !arguments.no_faults && !setup.self_heals;
+  setup.faults = !arguments.no_faults;
   setup.pause =
-      std::chrono::milliseconds{20 + seed % 4 * 40} * (arguments.quiet ? kQuietPauses : 1);
+      std::chrono::milliseconds{20 + seed % 4 * 40} * (arguments.low_load ? kLowLoadFactor : 1);
   setup.uses_tls = arguments.tls;
   Random random{seed};
   setup.delays = simenv::Delays::draw(random, std::chrono::seconds{1}, std::chrono::seconds{1});
@@ -145,8 +145,8 @@ std::string command_for(const Arguments& arguments, std::uint64_t seed) {
   command += arguments.server ? " --server" : "";
   command += arguments.nodes != 0 ? " --nodes " + std::to_string(arguments.nodes) : "";
   command += " --for " + arguments.length;
-  command += arguments.calm ? " --calm" : "";
-  command += arguments.quiet ? " --quiet" : "";
+  command += arguments.no_faults ? " --no-faults" : "";
+  command += arguments.low_load ? " --low-load" : "";
   command += arguments.disk_faults ? " --disk-faults" : "";
   command += arguments.tls ? " --tls" : "";
   return command + list_of(" --faults ", arguments.faults) +
@@ -258,7 +258,7 @@ int run(Arguments& arguments) {
       {.first = range->first,
        .last = range->second,
        .jobs = arguments.jobs,
-       .enough_seeds = arguments.calm ? 0 : kEnoughSeeds,
+       .enough_seeds = arguments.no_faults ? 0 : kEnoughSeeds,
        .run =
            [&arguments](std::uint64_t seed) {
              simenv::RunReport report = run_seed(arguments, seed);
@@ -308,13 +308,14 @@ void add_sim_command(CLI::App& app, int& exit_code) {
       ->capture_default_str();
   command->add_flag("--server", arguments->server,
                     "Simulate complete servers, with leases, locks, watches and users");
-  CLI::Option* calm = command->add_flag("--calm", arguments->calm, "Inject no faults");
+  CLI::Option* no_faults =
+      command->add_flag("--no-faults", arguments->no_faults, "Inject no faults");
   command
       ->add_flag("--disk-faults", arguments->disk_faults,
                  "Combine disk faults and membership changes in every run")
-      ->excludes(calm);
+      ->excludes(no_faults);
   command->add_flag("--tls", arguments->tls, "Use TLS between the nodes, which is much slower");
-  command->add_flag("--quiet", arguments->quiet,
+  command->add_flag("--low-load", arguments->low_load,
                     "Send fewer requests, so that more faults fit into the same CPU time");
   CLI::Option* trace =
       command->add_flag("--trace", arguments->trace, "Print every event")->excludes(seeds);

@@ -127,7 +127,7 @@ await test("the title names the node that has made the first mistake, not the no
   assert.match(await textOf(page, ".lead"), /The consequence. n3 became the leader without an entry/);
 });
 
-// The file is the complete trace of `sim --seed 480428269 --for 1m --quiet --disk-faults` up to its verdict. Round
+// The file is the complete trace of `sim --seed 480428269 --for 1m --low-load --disk-faults` up to its verdict. Round
 // trips take longer than the election timeout, and n5, whose links often fail, wins one election after another. The
 // simulator now accepts such a run, so this command no longer reproduces the verdict.
 await test("the page explains why no write succeeds for 20 seconds", async () => {
@@ -154,7 +154,7 @@ await test("the page finds no mistake in a correct run", async () => {
   for (const seed of [7, 8]) {
     const { stdout } = spawnSync(
       `${BUILD}/quorate-lab`,
-      `sim --seed ${seed} --for 5s --quiet --trace --json`.split(" "),
+      `sim --seed ${seed} --for 5s --low-load --trace --json`.split(" "),
       { maxBuffer: 1e9 },
     );
     const lines = String(stdout)
@@ -188,7 +188,7 @@ await test("an election is traced back to the fault that has silenced the old le
 
 await test("the wheel zooms, a click selects an event, and the arrow keys select its neighbours", async () => {
   // Without faults, n3 has events at all times.
-  const page = await openRun(save("sim --seed 7 --nodes 3 --calm --for 3s"));
+  const page = await openRun(save("sim --seed 7 --nodes 3 --no-faults --for 3s"));
   const all = await countOfVisible(page);
   const { x, y, width, height } = await page.locator("canvas").boundingBox();
   await page.mouse.move(x + width / 3, y + height - 40);
@@ -221,7 +221,7 @@ await test("events can be filtered by node, kind, key and group", async () => {
 
 await test("simulated servers, the labs and random runs can be saved", async () => {
   for (const command of [
-    "sim --server --seed 5 --for 1s --quiet",
+    "sim --server --seed 5 --for 1s --low-load",
     "course ReElection2A",
     "check --random 7 --steps 500",
   ]) {
