@@ -112,7 +112,11 @@ class MemberProcess final : private RuntimeObserver {
   explicit MemberProcess(MemberSetup setup) : setup_(std::move(setup)) {}
 
   void on_state_change(GroupId group, const BasicStatus& at, StateChange what) override;
-  void note(const std::string& text) override { say("* " + text); }
+  void on_runtime_event(const RuntimeEvent& event) override {
+    if (!event.is_progress()) {
+      say("* " + event.text());
+    }
+  }
   void say(const std::string& line) { writer_.say(line); }
 
   void handle(const std::string& line);

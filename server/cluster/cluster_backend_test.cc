@@ -76,13 +76,12 @@ TEST_F(ClusterBackendTest, TransfersPauseForAsLongAsALeadersEntriesTake) {
 TEST_F(ClusterBackendTest, AClientLearnsAtOnceThatTheDiskIsFull) {
   const kv::StoreCommand command{{}, kv::CompactRequest{1}};
   RuntimeObserver& observer = backend;
-  NodeEvent event;
-  event.kind = NodeEvent::Kind::kDiskFull;
-  observer.on_event(event);
+  RuntimeEvent event{.message = "the disk", .kind = NodeEvent::Kind::kDiskFull};
+  observer.on_runtime_event(event);
   EXPECT_EQ(rpc::describe(propose(command)), "Unavailable: the disk of this member is full");
   EXPECT_EQ(propose({server_caller(), kv::CompactRequest{1}}), status_of(fault::kStopped));
   event.kind = NodeEvent::Kind::kDiskHasSpace;
-  observer.on_event(event);
+  observer.on_runtime_event(event);
   EXPECT_EQ(propose(command), status_of(fault::kStopped));
   backend.condition().store_is_full = true;
   EXPECT_EQ(propose(command), status_of(fault::kDiskFull));

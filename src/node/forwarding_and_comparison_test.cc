@@ -272,7 +272,8 @@ TEST_F(TogetherTest, AStateMachineWithoutAHashCausesAnEvent) {
   std::atomic<int> told{0};
   options.on_event = [&](const NodeEvent& event) {
     told += event.kind == NodeEvent::Kind::kNote &&
-                    event.text.find("group 1: compare_every has no effect") != std::string::npos
+                    describe(event).find("group 1: note: compare_every has no effect") !=
+                        std::string::npos
                 ? 1
                 : 0;
   };

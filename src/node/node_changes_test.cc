@@ -270,7 +270,7 @@ TEST_F(ApiTest, AFailedSnapshotCausesAnErrorAndAnEvent) {
   std::promise<std::string> told;
   options.on_event = [&](const NodeEvent& event) {
     if (event.text.find("no snapshot") != std::string::npos) {
-      told.set_value(event.text);
+      told.set_value(describe(event));
     }
   };
   auto opened = Node::open(options, [](GroupId) { return std::make_unique<Unsaved>(); });
@@ -281,7 +281,7 @@ TEST_F(ApiTest, AFailedSnapshotCausesAnErrorAndAnEvent) {
   auto text = told.get_future();
   ASSERT_EQ(text.wait_for(std::chrono::seconds{10}), std::future_status::ready);
   const std::string note = text.get();
-  EXPECT_THAT(note, HasSubstr("group 1: no snapshot could be taken"));
+  EXPECT_THAT(note, HasSubstr("group 1: note: no snapshot could be taken"));
   EXPECT_THAT(note, HasSubstr(": snapshot() threw: no copy"));
   nodes_.clear();
 }

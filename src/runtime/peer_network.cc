@@ -1,8 +1,16 @@
 #include "runtime/peer_network.h"
 
-#include <algorithm>
-
 namespace quorate {
+
+std::vector<env::Address> addresses_to_dial(const Location& member, const RuntimeOptions& options) {
+  std::vector<env::Address> addresses{member.address};
+  addresses.insert(addresses.end(), member.others.begin(), member.others.end());
+  const auto contact = options.contacts.find(member.id);
+  if (contact != options.contacts.end() && !member.is_at(contact->second)) {
+    addresses.push_back(contact->second);
+  }
+  return addresses;
+}
 
 void PeerNetwork::begin_turn() {
   if (open_) {
@@ -27,7 +35,7 @@ void PeerNetwork::open_transport() {
   transport_ = std::move(*opened);
   for (const auto& [node, address] : options_.contacts) {
     if (node != options_.id) {
-      transport_->set_address(node, address);
+      transport_->set_addresses(node, {address});
     }
   }
 }
@@ -38,21 +46,10 @@ void PeerNetwork::set_addresses(const Members& members) {
   }
   for (const Location& member : members.all()) {
     if (member.id != options_.id) {
-      std::vector<env::Address> addresses{member.address};
-      addresses.insert(addresses.end(), member.others.begin(), member.others.end());
-      add_contact(member.id, addresses);
-      transport_->set_addresses(member.id, addresses);
+      transport_->set_addresses(member.id, addresses_to_dial(member, options_));
     } else if (!options_.advertised) {
       transport_->advertise(member.address);
     }
-  }
-}
-
-void PeerNetwork::add_contact(NodeId node, std::vector<env::Address>& addresses) const {
-  const auto contact = options_.contacts.find(node);
-  if (contact != options_.contacts.end() &&
-      std::ranges::find(addresses, contact->second) == addresses.end()) {
-    addresses.push_back(contact->second);
   }
 }
 

@@ -7,41 +7,16 @@ namespace {
 
 using ::testing::ElementsAre;
 
-struct RecordingTransport final : PeerTransport {
-  void set_address(NodeId node, const env::Address& address) override {
-    set_addresses(node, {address});
-  }
-  void set_addresses(NodeId node, const std::vector<env::Address>& addresses) override {
-    hosts[node].clear();
-    for (const env::Address& address : addresses) {
-      hosts[node].push_back(address.host);
-    }
-  }
-  bool send(NodeId /*to*/, Channel /*channel*/, FrameBody /*body*/) override { return true; }
-  Instant turn() override { return kNever; }
-  [[nodiscard]] env::Address address() const override { return {}; }
-
-  std::map<NodeId, std::vector<std::string>> hosts;
-};
-
 using PeerNetworkTest = DriverFixture;
 
 TEST_F(PeerNetworkTest, AContactIsTriedAfterTheAddressesOfTheConfiguration) {
   RuntimeOptions options;
-  options.id = kMe;
-  options.contacts = {{kMe, {"me", 1}}, {kOther, {"contact", 1}}};
-  auto transport = std::make_unique<RecordingTransport>();
-  const auto& hosts = transport->hosts;
-  PeerNetwork network{options, [&] { return std::unique_ptr<PeerTransport>{std::move(transport)}; },
-                      nullptr};
-  network.begin_turn();
-  EXPECT_THAT(hosts.at(kOther), ElementsAre("contact"));
-  Members members;
-  members.set({kMe, {"me", 1}});
-  members.set({kOther, {"listed", 1}});
-  network.set_addresses(members);
-  EXPECT_THAT(hosts.at(kOther), ElementsAre("listed", "contact"));
-  EXPECT_FALSE(hosts.contains(kMe));
+  const env::Address listed{"listed", 1};
+  const env::Address contact{"contact", 1};
+  options.contacts = {{kOther, contact}};
+  EXPECT_THAT(addresses_to_dial({kOther, listed}, options), ElementsAre(listed, contact));
+  EXPECT_THAT(addresses_to_dial({kOther, contact}, options), ElementsAre(contact));
+  EXPECT_THAT(addresses_to_dial({kAnother, listed}, options), ElementsAre(listed));
 }
 
 TEST_F(PeerNetworkTest, AFailureToOpenTheTransportIsReportedOnce) {

@@ -51,7 +51,7 @@ class ClusterObserver final : public RuntimeObserver {
     counts_["slow leader"] += what == StateChange::kSteppedDownSlow ? 1 : 0;
     counts_["quiescent group"] += what == StateChange::kBecameQuiescent ? 1 : 0;
   }
-  void note(const std::string& text) override {
+  void note(const std::string& text) {
     if (setup_.trace && !traces_json()) {
       setup_.trace("log: " + text);
     }
@@ -61,8 +61,10 @@ class ClusterObserver final : public RuntimeObserver {
     }
     counts_["repaired log"] += text.find("the log is repaired") != std::string::npos ? 1 : 0;
   }
-  void on_event(const NodeEvent& event) override {
-    RuntimeObserver::on_event(event);
+  void on_runtime_event(const RuntimeEvent& event) override {
+    if (!event.is_progress()) {
+      note((event.group == GroupId{} ? "" : describe(event.group) + ": ") + event.text());
+    }
     if (event.kind == NodeEvent::Kind::kStalled) {
       ++counts_["stalled replica"];
     }

@@ -515,7 +515,9 @@ void SimulatedServer::on_runtime_event(const RuntimeEvent& event) {
     is_stalled_ = false;
   }
   note_condition();
-  RuntimeObserver::on_runtime_event(event);
+  if (event.text().find("a bug") != std::string::npos) {
+    shared_.note(setup_.machine + ": " + event.text());
+  }
 }
 
 void SimulatedServer::note_condition() {
@@ -537,12 +539,6 @@ void SimulatedServer::poll_condition() {
       poll_condition();
     }
   });
-}
-
-void SimulatedServer::note(const std::string& text) {
-  if (text.find("a bug") != std::string::npos) {
-    shared_.note(setup_.machine + ": " + text);
-  }
 }
 
 void SimulatedServer::trace_note(const char* what) const {

@@ -192,7 +192,6 @@ class SimulatedServer final : public simenv::Program,
   void on_state_change(GroupId group, const BasicStatus& at, StateChange what) override;
   void on_configuration(GroupId group, const Configuration& configuration) override;
   void on_runtime_event(const RuntimeEvent& event) override;
-  void note(const std::string& text) override;
   [[nodiscard]] bool traces() const override { return shared_.trace != nullptr; }
   void on_step(GroupId group, Instant now, const BasicStatus& before, const BasicStatus& after,
                const Event* event, const Output& output) override;

@@ -23,7 +23,7 @@ class DriverPeers {
   DriverPeers& operator=(const DriverPeers&) = delete;
   virtual ~DriverPeers() = default;
 
-  // Sends a frame body, and returns false if it was dropped (PeerTransport::send).
+  // Sends a frame body, and returns false if it was dropped (TcpPeerTransport::send).
   virtual bool send(NodeId to, Channel channel, FrameBody body) = 0;
   // Receives the members of a group when its configuration changes. Their addresses may be new.
   virtual void set_addresses(const Members& members) = 0;

@@ -6,6 +6,7 @@ namespace quorate::driver_test {
 namespace {
 
 using ::testing::ElementsAre;
+using ::testing::HasSubstr;
 
 using RaftDriverTest = DriverFixture;
 
@@ -39,6 +40,41 @@ TEST_F(RaftDriverTest, AFailedDiskStopsAllGroupsAndEndsTheirCreation) {
   driver.work();
   EXPECT_TRUE(driver.find(kOne)->raft().basic_status().stopped);
   EXPECT_THAT(outcomes_, ElementsAre(HasStatus(OutcomeStatus::kUnknown)));
+}
+
+// A driver with two groups, to which the test sends messages in the name of any node.
+class DriverWithLyingPeers : public DriverFixture {
+ protected:
+  DriverWithLyingPeers() {
+    inbox_.post(AddReplica{make_replica(kOne)});
+    inbox_.post(AddReplica{make_replica(kTwo)});
+    driver_.work();
+  }
+  // Delivers a heartbeat from `sender`, which says that `leader` leads in this term.
+  void heartbeat(GroupId group, NodeId sender, NodeId leader, Term term) {
+    FrameBodyBuilder body;
+    body.add(group, {leader, kMe, term, Heartbeat{}});
+    driver_.received(sender, FrameBody{body.take()}.joined());
+    driver_.work();
+  }
+
+  RaftDriver driver_{context_, 0};
+};
+
+TEST_F(DriverWithLyingPeers, Rule15AFailedAssertionStopsOnlyTheReplicaOfOneGroup) {
+  heartbeat(kOne, kOther, kOther, Term{50});
+  heartbeat(kOne, kAnother, kAnother, Term{50});
+  EXPECT_TRUE(post_command("put", record(), RequestRoute::kThisMember));
+  heartbeat(kTwo, kOther, kOther, Term{50});
+  EXPECT_THAT(outcomes_, ElementsAre(IsRefused(Refusal::kInternalError)));
+  EXPECT_THAT(driver_.find(kOne)->report(), HasSubstr("two leaders in one term: 2 and 3"));
+  EXPECT_EQ(driver_.find(kTwo)->leader(), kOther);
+}
+
+TEST_F(DriverWithLyingPeers, Rule13AMessageInTheNameOfAnotherNodeIsIgnored) {
+  heartbeat(kOne, kOther, kOther, Term{50});
+  heartbeat(kOne, kAnother, kOther, Term{60});
+  EXPECT_EQ(driver_.find(kOne)->raft().basic_status().term, Term{50});
 }
 
 }  // namespace

@@ -39,7 +39,12 @@ class EventRecorder final : public RuntimeObserver {
   void on_state_change(GroupId group, const BasicStatus& at, StateChange what) override {
     note("group " + std::to_string(group.value()) + " " + describe(at) + ": " + describe(what));
   }
-  void note(const std::string& text) override {
+  void on_runtime_event(const RuntimeEvent& event) override {
+    if (!event.is_progress()) {
+      note(event.text());
+    }
+  }
+  void note(const std::string& text) {
     const std::lock_guard hold{mutex_};
     text_ += text + "\n";
   }

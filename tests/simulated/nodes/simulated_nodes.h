@@ -264,7 +264,11 @@ class SimulatedNodes : public ::testing::Test, private RuntimeObserver {
 
   void on_state_change(GroupId /*group*/, const BasicStatus& /*at*/,
                        StateChange /*what*/) override {}
-  void note(const std::string& text) override { notes_ += text + "\n"; }
+  void on_runtime_event(const RuntimeEvent& event) override {
+    if (!event.is_progress()) {
+      notes_ += event.text() + "\n";
+    }
+  }
   void on_timer_delay(Duration late) override {
     longest_timer_delay_ = std::max(longest_timer_delay_, late);
   }

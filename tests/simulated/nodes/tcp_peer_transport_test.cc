@@ -31,7 +31,7 @@ TEST(TcpPeerTransport, ANodeDoesNotConnectToItselfAtTheFormerAddressOfAPeer) {
   KnownPeers known_peers;
   NobodyCares events;
   std::vector<std::string> notes;
-  std::unique_ptr<PeerTransport> transport;
+  std::unique_ptr<TcpPeerTransport> transport;
   here->first.post([&](env::Actor& actor) {
     TcpPeerTransport::TcpTransportSettings settings;
     settings.identity.node = NodeId{2};
