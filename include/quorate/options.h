@@ -36,6 +36,7 @@ struct Member {
   // A witness votes and acknowledges entries, but stores no commands, has no state machine, and
   // never leads (docs/library/membership.md). A node becomes a witness if this field is set in its
   // own entry of NodeOptions::members at its first start. It cannot change this role later.
+  // Witnesses are experimental (docs/reference/stability.md).
   bool witness = false;
 };
 

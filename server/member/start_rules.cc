@@ -640,7 +640,11 @@ Decision decide_while_open(const ServeOptions& flags, const ServerConfig& config
   return {waits_for_callers(config, local) ? Action::kWait : Action::kResume};
 }
 
-// Only a lone founder connects to addresses that a stranger has named.
+// Returns the peers that a member queries once its log is open, to notice a second cluster:
+// - A member that bootstrapped alone has no configured peers, so it queries the addresses that
+//   unknown callers have reported (`more_addresses`). No other member trusts such addresses.
+// - A member that has a leader queries only those configured peers that are in `more_addresses`.
+// - While it is restarting or has no leader, it queries all configured peers.
 Addresses addresses_while_open(const ServerConfig& config, const LocalState& local) {
   Addresses addresses = configured_others(config, local);
   if (is_lone_founder(local.configuration, local.configuration_index)) {

@@ -166,8 +166,7 @@ Result<void> read_to_end(env::Files& files, const std::string& path) {
   }
 }
 
-// Returns whether the disk still fails to list the store, or to read a file that `error` names. It
-// compares only the last part of the path, because a checkpoint has hard links to the same tables.
+// Returns whether the disk still fails to list the store, or to read a file that `error` names.
 bool is_still_unreadable(env::Files& files, const std::string& store, const std::string& error) {
   std::vector<std::string> paths;
   if (const auto listed = list_files(files, store, paths);
@@ -175,7 +174,7 @@ bool is_still_unreadable(env::Files& files, const std::string& store, const std:
     return true;
   }
   return std::ranges::any_of(paths, [&](const std::string& path) {
-    if (error.find(path.substr(path.rfind('/'))) == std::string::npos) {
+    if (!kv::is_about_file(error, path)) {
       return false;
     }
     const Result<void> read = read_to_end(files, path);

@@ -37,6 +37,12 @@ inline bool is_disk_error(const Error& error) {
   });
 }
 
+// Returns whether the message of a read error is about this file. RocksDB has no other way to say
+// which file failed. Only the name counts, because a checkpoint has hard links to the same tables.
+inline bool is_about_file(std::string_view message, std::string_view path) {
+  return message.find(path.substr(path.rfind('/'))) != message.npos;
+}
+
 // Returns whether a read has failed because of the files, and not for a lack of resources.
 inline bool is_damage(const Error& error) {
   return error.code == ErrorCode::kCorrupt || is_disk_error(error);

@@ -29,9 +29,10 @@ enum class TraceFormat : std::uint8_t { kText, kJson };
 // Returns the lines for one step and the collect() after it, or only for a collect() if `event` is
 // null. In JSON, each line contains `at` (microseconds), `node`, `role`, `in_term`, `kind` (event,
 // received, happened, commit, writes, sends, applies, reads, answers), `name`, and the fields that
-// the text shows. If the text shows a field `at` or `kind`, JSON names it `position` or
-// `read_kind`. The line of the event also contains `vote_before`, `commit_before`, and the log
-// after the step: `log_end` and `log_stable`. If `group` is given, each line contains it.
+// the text shows. Since `at` and `kind` are taken, JSON calls the text's fields with
+// these names `position` and `read_kind`. The line of the event also contains `vote_before`,
+// `commit_before`, and the log after the step: `log_end` and `log_stable`. If `group` is given,
+// each line contains it.
 std::vector<std::string> trace(TraceFormat format, Instant now, const BasicStatus& before,
                                const BasicStatus& after, const Event* event, const Output& output,
                                std::optional<GroupId> group = {});

@@ -169,9 +169,9 @@ LogPosition position_in(const Append& append, Index index) {
   return wrong(message, "round: " + number(round.value()) + " has not begun");
 }
 
-// Refuses a message of a second leader in the current term, unless this member's configuration
-// contains both leaders. This member cannot find out which of them is wrong. If both are members,
-// the message passes this check, and fails the assertion in become_follower().
+// Rejects a message from a second leader in the current term if either leader is outside this
+// member's configuration: a stray node must not be able to stop this member. Two leaders that are
+// both members prove a bug, so that message passes and fails the assertion in become_follower().
 [[gnu::cold, gnu::noinline]] Result<void> check_other_leader(const Core& core,
                                                              const Message& message) {
   const NodeId known = core.known_leader();

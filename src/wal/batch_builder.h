@@ -54,8 +54,9 @@ class BatchBuilder {
   }
 
  private:
-  // Returns the size of a disk block that must not contain parts of both control sections: a
-  // sector, or a page if the batch has state or is an end marker.
+  // Returns the size of the disk blocks that separate the two copies of the control section, so
+  // that one bad block can't destroy both. Peers can't supply a lost hard state, checkpoint or end
+  // marker, so such batches use a page instead of a sector.
   [[nodiscard]] std::size_t unit() const { return state_ || records_.empty() ? kPage : kSector; }
   void add_fixed(const Record& record);
   void add_run(RecordKind kind, GroupId group, Term before, std::span<const Entry> entries,

@@ -51,7 +51,7 @@ struct MemberPaths {
 
 bool has_data_of(Program program, env::Files& files, const MemberPaths& paths);
 // Makes etcd fail to start with this directory of Quorate, in which it would otherwise begin with
-// an empty store. Never replaces a database.
+// an empty store. Keeps an existing database file of etcd, which may hold the original data.
 Result<void> block_etcd(env::Files& files, const MemberPaths& paths);
 enum class Access : std::uint8_t { kRead, kWrite };
 // Takes the lock that the running program would hold. With kRead, it creates no file, and works in

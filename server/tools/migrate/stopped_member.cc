@@ -255,7 +255,8 @@ Result<void> StoppedMember::apply_log(ReplayedStore& replayed, const kv::StoreLo
   return {};
 }
 
-// Applies the entry, or adds it to the rest.
+// Applies the entry, unless the replay has already ended at a damaged or unsafe entry. Otherwise,
+// counts it among the entries that are left out.
 Result<void> StoppedMember::apply_entry(const Entry& entry, ReplayedStore& replayed,
                                         const kv::StoreLosses* losses) {
   LogRest& rest = replayed.rest;

@@ -92,6 +92,8 @@ Bytes CommandBatch::copy(std::string_view command) {
 
 void CommandBatch::add(Bytes&& command, Proposal&& proposal) {
   QUORATE_ASSERT(position_.index == Index{});
+  // Reserves both vectors first, so that an allocation failure can't leave a command without its
+  // proposal. Most batches hold either one command or many, so the capacity grows quickly.
   if (commands_.size() == std::min(commands_.capacity(), proposals_.capacity())) {
     const std::size_t capacity = std::max<std::size_t>(4 * commands_.size(), 1);
     commands_.reserve(capacity);

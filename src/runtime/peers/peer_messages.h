@@ -18,6 +18,7 @@
 //    14 versions   count (group version)... reply       versions of the sender's state machines
 //    15 commands   number group term timed version      commands for the leader of this term
 //                  count bytes... ordered
+//    16 delayed    group number delay bytes             forwarded commands are still waiting
 //
 // The type is one byte, and numbers are varints. Messages and entries are encoded as in
 // quorate/raft/codec.h. Unknown types are skipped, so that newer versions can add types. `sender`

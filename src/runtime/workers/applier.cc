@@ -446,7 +446,7 @@ void Applier::on_snapshot_ended(GroupId group, GroupState& state, SnapshotEnded&
   }
   state.without_links = true;
   state.next_snapshot = env_.now() + kSnapshotRetryDelay;
-  if (state.after_bytes == 0 && state.failure.empty()) {
+  if (state.prefers_flush() && state.failure.empty()) {
     flush_if_due(group, state);  // the flush was postponed until the end of the snapshot
   }
 }
@@ -467,7 +467,7 @@ void Applier::on_take_snapshot(GroupId group, GroupState& state, TakeSnapshot& t
     take.done(refused(Refusal::kBusy, "the requested entry is not applied yet"));
     return;
   }
-  if (take.is_for_log_budget && state.after_bytes == 0) {
+  if (take.is_for_log_budget && state.prefers_flush()) {
     begin_flush(group, state, take.reaching, take.done);
     return;
   }
@@ -483,7 +483,7 @@ void Applier::on_take_snapshot(GroupId group, GroupState& state, TakeSnapshot& t
   }
   // Without automatic snapshots, other members request most snapshots, and immediately repeat a
   // refused request. The pause after a failure prevents an attempt for each of these requests.
-  if ((state.after_bytes == 0 || take.is_for_log_budget) && env_.now() < state.next_snapshot) {
+  if ((state.prefers_flush() || take.is_for_log_budget) && env_.now() < state.next_snapshot) {
     take.done(refused(Refusal::kBusy, "the last snapshot has failed; try again later"));
     return;
   }
@@ -530,7 +530,7 @@ void Applier::on_remake_snapshot(GroupId group, GroupState& state, RemakeSnapsho
 // A state machine on disk needs no second copy of its state once that state is durable. The core
 // keeps the position of the snapshot, like that of a flush.
 void Applier::on_expire_snapshot(GroupId group, GroupState& state) {
-  if (state.after_bytes != 0 || state.snapshotting || !state.failure.empty()) {
+  if (!state.prefers_flush() || state.snapshotting || !state.failure.empty()) {
     return;
   }
   continue_on(flushers_, state, [this, group, &state] {
@@ -561,7 +561,7 @@ void Applier::snapshot_if_due(GroupId group, GroupState& state) {
   if (!knows_members(state.open_machine.at)) {
     return;
   }
-  if (state.after_bytes == 0) {
+  if (state.prefers_flush()) {
     flush_if_due(group, state);
     return;
   }
@@ -626,7 +626,7 @@ Result<void> Applier::begin_snapshot(GroupId group, GroupState& state) {
     return invalid("the members at " + describe(last) + " are not known yet");
   }
   // If snapshots are not automatic, the next flush stays due, because this snapshot may fail.
-  if (state.after_bytes > 0) {
+  if (!state.prefers_flush()) {
     state.open_machine.bytes_since_snapshot = 0;
   }
   const bool without_links =

@@ -64,6 +64,10 @@ class Applier {
   };
   // Only the actor that runs the group's turn uses this state.
   struct GroupState {
+    // Returns whether the group shortens its log by flushing the state machine. It then takes
+    // snapshots only for backups and transfers, and deletes them soon afterwards.
+    [[nodiscard]] bool prefers_flush() const { return after_bytes == 0; }
+
     std::optional<NextStep> next_step;
     OpenMachine open_machine;
     HashSchedule hashes{{}, {}};
