@@ -43,7 +43,8 @@ class ColdEngine final : public kv::MemoryEngine {
 class MemoryBackend final : public Backend {
  public:
   MemoryBackend()
-      : store_(std::make_unique<ColdEngine>(kv::ImageFiles{fail_to_write, {}}, is_cold_), &feed_) {
+      : store_(std::make_unique<ColdEngine>(kv::ImageFiles{fail_to_write, {}}, is_cold_), &feed_,
+               kv::kCommandVersion + 1) {  // so that tests can raise the version
     EXPECT_TRUE(store_.keys().revision() > 0);
   }
 

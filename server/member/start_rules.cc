@@ -641,9 +641,9 @@ Decision decide_while_open(const ServeOptions& flags, const ServerConfig& config
 }
 
 // Returns the peers that a member queries once its log is open, to notice a second cluster:
-// - A member that bootstrapped alone has no configured peers, so it queries the addresses that
-//   unknown callers have reported (`more_addresses`). No other member trusts such addresses.
-// - A member that has a leader queries only those configured peers that are in `more_addresses`.
+// - A member that bootstrapped alone has no configured peers, so it queries the addresses from
+//   refused handshakes (`more_addresses`). No other member dials an address that a caller chose.
+// - A member that has a leader queries only the configured peers whose handshakes were refused.
 // - While it is restarting or has no leader, it queries all configured peers.
 Addresses addresses_while_open(const ServerConfig& config, const LocalState& local) {
   Addresses addresses = configured_others(config, local);

@@ -6,8 +6,8 @@
 //
 // A member may propose commands of a new version only when the cluster version (cluster_settings.h)
 // includes it, because every member then supports it. Until then, all members refuse such commands,
-// including the members that support them. If a member with an older binary joins later, it stops
-// at the first command of the new version, because it does not know how to execute this command.
+// including the members that support them. An older binary stops as soon as it sees a cluster
+// version that it doesn't support, in its store, in the log or in a snapshot.
 //
 // Bytes that are not a valid command are refused by all members.
 #pragma once

@@ -1,15 +1,32 @@
 // Defines the order in which the fields of commands and settings are encoded. Encoder and Decoder
 // use the same definitions (wire/encoder.h).
 //
-// The order of existing fields and the numbers of enums must never change. If a request needs
-// another field, add a new request type at the end of its variant. If all requests need it, create
-// a new version of commands (command_codec.h).
+// The order of existing fields and the numbers of enums must never change. Every change to this
+// file needs a new command version (command_codec.h), including a new request type: an older member
+// would skip it as malformed, and diverge.
 #pragma once
 
+#include <array>
+#include <variant>
+
 #include "server/store/command.h"
+#include "server/store/command_codec.h"
 #include "wire/encoder.h"
 
 namespace quorate::kv {
+
+// The number of alternatives in each command version, starting with version 1. Never change an
+// entry of a released version.
+struct RequestCounts {
+  std::size_t requests;
+  std::size_t txn_operations;
+};
+inline constexpr std::array kRequestCounts{RequestCounts{24, 4}};
+static_assert(kRequestCounts.size() == kCommandVersion &&
+                  kRequestCounts.back().requests == std::variant_size_v<Request> &&
+                  kRequestCounts.back().txn_operations ==
+                      std::variant_size_v<decltype(RequestOp::request)>,
+              "a new request type needs a new kCommandVersion; see docs/internals/releasing.md");
 
 constexpr std::uint8_t last_of(SortOrder) { return 2; }
 constexpr std::uint8_t last_of(SortTarget) { return 4; }

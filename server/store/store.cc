@@ -37,6 +37,20 @@ Result<void> remove_records(StorageEngine& engine, std::string from, std::size_t
   }
 }
 
+// Fails if the cluster has moved on to commands that this binary can't execute. Its own commands
+// might then have other effects here than on the other members. The error isn't kCorrupt, because
+// the member must not replace this store.
+Result<void> check_command_version(const ClusterSettings& settings, std::uint8_t supported) {
+  if (settings.cluster_version().commands <= supported) {
+    return {};
+  }
+  return invalid(fmt::format(
+      "the cluster uses command version {}, but this binary supports only version {}; keep the "
+      "data "
+      "directory, and install the newer Quorate release that the cluster was upgraded to",
+      settings.cluster_version().commands, supported));
+}
+
 }  // namespace
 
 Store::Store(std::unique_ptr<StorageEngine> engine, ApplyListener* listener, std::uint8_t version,
@@ -75,13 +89,14 @@ Result<void> Store::load() {
   if (!format.value()) {
     pending_.put_local(std::string{kFormatKey}, kStoreFormat);
   }
+  QUORATE_RETURN_IF_ERROR(settings_.load(*engine_));
+  QUORATE_RETURN_IF_ERROR(check_command_version(settings_, version_));
   QUORATE_RETURN_IF_ERROR(remove_slices());
   count_cache_ = std::make_shared<RangeCountCache>(keys_.limits().cached_counts);
   // Keys refer to their leases, so the leases must be loaded first.
   QUORATE_RETURN_IF_ERROR(leases_.load(*engine_));
   QUORATE_RETURN_IF_ERROR(keys_.load(leases_));
   QUORATE_RETURN_IF_ERROR(auth_.load(*engine_));
-  QUORATE_RETURN_IF_ERROR(settings_.load(*engine_));
   const auto progress = StoreProgress::load(*engine_, keys_);
   QUORATE_RETURN_IF_ERROR(progress);
   pending_.set_digest(progress->digest);
@@ -210,7 +225,9 @@ Result<StoreOutcome> Store::execute(std::string_view bytes, IndexLock& lock) {
         return write_slice(lock);
       }};
   state.read_budget.bytes = std::min(state.read_budget.bytes, keys_.limits().command_read_bytes);
-  return kv::execute(state, *command);
+  auto outcome = kv::execute(state, *command);
+  QUORATE_RETURN_IF_ERROR(check_command_version(settings_, version_));
+  return outcome;
 }
 
 // Writes the changes of the batch so far, because a deletion is too large to keep in memory. No

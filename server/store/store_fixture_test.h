@@ -86,6 +86,14 @@ class StoreFixture {
 
  private:
   std::string open() {
+    const auto position = reopen();
+    EXPECT_TRUE(position.has_value()) << (position.has_value() ? "" : position.error().message);
+    return position.value_or(std::string{});
+  }
+
+ public:
+  // Like crash(), but returns an error instead of failing the test.
+  Result<std::string> reopen() {
     ImageFiles files;
     files.replace = [all = files_](const std::string& path, std::string_view bytes) {
       (*all)[path] = bytes;
@@ -99,11 +107,10 @@ class StoreFixture {
     store_.reset();
     store_ = std::make_unique<Store>(std::make_unique<MemoryEngine>(std::move(files), "image"),
                                      listener_, commands_);
-    const auto position = store_->open();
-    EXPECT_TRUE(position.has_value()) << (position.has_value() ? "" : position.error().message);
-    return position.has_value() ? position.value() : std::string{};
+    return store_->open();
   }
 
+ private:
   ApplyListener* listener_;
   std::uint8_t commands_;
   std::shared_ptr<std::map<std::string, std::string>> files_ =

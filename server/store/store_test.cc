@@ -378,7 +378,7 @@ TEST(Alarms, NoSpaceForbidsPutsAndCorruptForbidsAllAccessToKeys) {
 }
 
 TEST(ClusterSettings, TheClusterVersionNeverDecreases) {
-  StoreFixture fixture;
+  StoreFixture fixture{nullptr, 2};
   EXPECT_EQ(fixture.apply(ClusterVersionRequest{3, 5, 2}).refusal, StoreRefusal::kNone);
   EXPECT_EQ(fixture.apply(ClusterVersionRequest{3, 4, 2}).refusal,
             StoreRefusal::kClusterVersionOld);
@@ -413,14 +413,33 @@ TEST(Codec, OldAndNewMembersBehaveTheSameDuringARollingUpgrade) {
   EXPECT_EQ(both(known), StoreRefusal::kNone);
   EXPECT_EQ(both(encode(StoreCommand{{}, ClusterVersionRequest{3, 5, 1}})), StoreRefusal::kNone);
   EXPECT_EQ(both(newer), StoreRefusal::kMalformed);
-  EXPECT_EQ(both(encode(StoreCommand{{}, ClusterVersionRequest{3, 5, 2}})), StoreRefusal::kNone);
+  EXPECT_EQ(new_member.apply(ClusterVersionRequest{3, 5, 2}).refusal, StoreRefusal::kNone);
   EXPECT_EQ(new_member.apply_bytes(newer).refusal, StoreRefusal::kNone);
-  // If a member was not upgraded, it must stop instead of guessing the effect of a command.
+  // A member that wasn't upgraded stops before it can apply or propose another command.
   std::vector<StoreOutcome> outcomes;
-  const std::string_view bytes{newer};
+  const std::string raise = encode(StoreCommand{{}, ClusterVersionRequest{3, 5, 2}});
+  const std::string_view bytes{raise};
   const auto applied = old_member.store().execute_batch({&bytes, 1}, "p", outcomes);
   ASSERT_FALSE(applied.has_value());
-  EXPECT_THAT(applied.error().message, HasSubstr("version 2"));
+  EXPECT_THAT(applied.error().message, HasSubstr("command version 2"));
+}
+
+TEST(Codec, AnOldBinaryOpensAStoreOnlyUntilTheCommandVersionRises) {
+  StoreFixture upgraded{nullptr, 2};
+  const auto roll_back = [&] {
+    EXPECT_TRUE(upgraded.store().flush().has_value());
+    StoreFixture old{nullptr, 1};
+    old.files() = upgraded.files();
+    auto opened = old.reopen();
+    EXPECT_EQ(old.files(), upgraded.files());
+    return opened;
+  };
+  upgraded.put("a", "1");
+  EXPECT_TRUE(roll_back().has_value());
+  upgraded.apply(ClusterVersionRequest{3, 5, 2});
+  const Error error = roll_back().error();
+  EXPECT_THAT(error.message, HasSubstr("install the newer Quorate release"));
+  EXPECT_FALSE(is_damage(error)) << "the member must not replace this store";
 }
 
 TEST(Codec, ATruncatedCommandCausesAnErrorThatNamesTheField) {

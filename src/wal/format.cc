@@ -71,9 +71,7 @@ std::optional<Record> record_at(std::string_view control, std::size_t at) {
   record.kind = RecordKind{static_cast<std::uint8_t>(control[at + 32])};
   record.count = get32(control, at + 36);
   record.body = static_cast<std::uint32_t>(at + kRecordBytes);
-  const bool known =
-      record.kind >= RecordKind::kEntries && record.kind <= RecordKind::kUnrepairedLosses;
-  if (!known || control.size() - record.body < body_size(record)) {
+  if (format_version_of(record.kind) == 0 || control.size() - record.body < body_size(record)) {
     return std::nullopt;
   }
   return record;

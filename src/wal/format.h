@@ -123,6 +123,32 @@ enum class RecordKind : std::uint8_t {
   kUnrepairedLosses = 12
 };
 const char* describe(RecordKind kind);
+
+// Returns the format version that introduced a kind of record, or 0 for an unknown number. An older
+// binary takes an unknown record for damage and drops the end of the log. So a new kind needs a new
+// kFormatVersion, which makes that binary refuse the segment (docs/internals/releasing.md).
+#pragma GCC diagnostic push
+#pragma GCC diagnostic error "-Wswitch"
+[[nodiscard]] constexpr std::uint32_t format_version_of(RecordKind kind) {
+  switch (kind) {
+    case RecordKind::kEntries:
+    case RecordKind::kCopiedEntries:
+    case RecordKind::kHardState:
+    case RecordKind::kSnapshot:
+    case RecordKind::kInstall:
+    case RecordKind::kCompact:
+    case RecordKind::kRemoveGroup:
+    case RecordKind::kCheckpoint:
+    case RecordKind::kLogEnd:
+    case RecordKind::kLossesRepaired:
+    case RecordKind::kTruncate:
+    case RecordKind::kUnrepairedLosses:
+      return 1;  // released, so don't add a case here
+  }
+  return 0;
+}
+#pragma GCC diagnostic pop
+
 [[nodiscard]] constexpr bool has_entries(RecordKind kind) {
   return kind == RecordKind::kEntries || kind == RecordKind::kCopiedEntries;
 }
