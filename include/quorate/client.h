@@ -5,8 +5,8 @@
 //     quorate::Response<std::int64_t> total = counter.propose(Add{5}).get();
 //     counter.group(quorate::GroupId{7}).propose(Add{1});  // the same connections, another group
 //
-// The client finds the leader, and repeats each command until it has the result or the deadline has
-// passed. A session (session.h) ensures that the group executes the command at most once. Commands
+// The client finds the leader, and repeats each command until it has the result or times
+// out. A session (session.h) ensures that the group executes the command at most once. Commands
 // that are in progress at the same time can take effect in any order.
 //
 // Client and the client port are experimental, so a minor release may change them
@@ -28,7 +28,7 @@ namespace quorate {
 // The options of a Client.
 struct ClientOptions {
   GroupId group = kFirstGroup;  // Client::group() returns clients of other groups
-  // The time after which a call ends, unless its RequestOptions contain another deadline.
+  // The time after which a request ends, unless its RequestOptions contain another timeout.
   std::chrono::milliseconds timeout{10'000};
   // The certificate of this client, and the CA of the nodes (ClientPortOptions::tls).
   TlsFiles tls = {};
@@ -63,8 +63,8 @@ class QUORATE_API ClientBase {
 }  // namespace detail
 
 // A client of the state machine `Machine`. It can be copied, and used by any thread. When the last
-// copy and the last result of group() are destroyed, the pending calls end as if their deadline had
-// passed.
+// copy and the last result of group() are destroyed, pending requests are refused as
+// Refusal::kShutDown, or end with an unknown outcome if they may have reached a log.
 template <class Machine>
 class Client {
  public:
@@ -110,7 +110,7 @@ class Client {
   }
 
   // Waits until the result of `query` differs from `known`, and returns this result as a Future of
-  // a Response. If a node fails, the wait continues at another one. Without a deadline in
+  // a Response. If a node fails, the wait continues at another one. Without a timeout in
   // `options`, it gives up only if the group is unreachable for ClientOptions::timeout.
   template <class Query>
   auto wait_for_change(const Query& query, const detail::ValueOf<Machine, Query>& known,

@@ -1,10 +1,13 @@
-// Lets the {fmt} library print ids, terms and indexes. No other header of Quorate needs {fmt}.
+// Lets the {fmt} library print ids, terms, indexes, errors, outcomes and responses. No other header
+// of Quorate needs {fmt}.
 #pragma once
 
 #include <fmt/format.h>
+#include <fmt/ostream.h>
 
 #include <cstdint>
 
+#include "quorate/future.h"
 #include "quorate/types.h"
 
 // Formats the number like any other integer.
@@ -21,3 +24,10 @@ struct fmt::formatter<quorate::Identifier<Tag>> : fmt::formatter<std::uint64_t> 
     return fmt::formatter<std::uint64_t>::format(id.value(), context);
   }
 };
+// Formats these types as operator<< does.
+template <>
+struct fmt::formatter<quorate::Error> : fmt::ostream_formatter {};
+template <>
+struct fmt::formatter<quorate::Outcome> : fmt::ostream_formatter {};
+template <class T>
+struct fmt::formatter<quorate::Response<T>> : fmt::ostream_formatter {};

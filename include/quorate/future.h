@@ -38,17 +38,17 @@ namespace quorate {
 // request.
 //
 // A callback may send another request. If the node refuses that request immediately, its callback
-// runs after the first one has returned, so that retries do not exhaust the stack. Do not retry
-// after Refusal::kShutDown: a stopped node refuses all requests, and Node::stop() waits until the
-// retries end.
+// runs after the first one has returned, so that retries do not exhaust the stack. Retry only if
+// Outcome::may_retry() is true: a stopped node refuses all requests, and Node::stop() waits until
+// the retries end.
 //
 // Unlike a std::function, a Callback also accepts move-only functions.
 template <class... Arguments>
 class Callback : public std::function<void(Arguments...)> {
  public:
   template <class Function>
-    requires(!std::same_as<Function, Callback> && std::invocable<Function&, Arguments...>)
-  Callback(Function function)  // NOLINT(google-explicit-constructor)
+  requires(!std::same_as<Function, Callback> && std::invocable<Function&, Arguments...>)
+      Callback(Function function)  // NOLINT(google-explicit-constructor)
       : std::function<void(Arguments...)>(copyable(std::move(function))) {}
 
  private:
@@ -83,12 +83,16 @@ struct Response {
     }
     return &*value;
   }
-  // Prints the value, or the reason why there is none.
+  // Prints the value. Prints the outcome instead if there is no value, or if T has no operator<<.
   template <class Char, class Traits>
-    requires requires(std::basic_ostream<Char, Traits>& out, const T& printed) { out << printed; }
   friend std::basic_ostream<Char, Traits>& operator<<(std::basic_ostream<Char, Traits>& out,
                                                       const Response& response) {
-    return response ? out << *response : out << describe(response.outcome);
+    if constexpr (requires { out << *response; }) {
+      if (response) {
+        return out << *response;
+      }
+    }
+    return out << describe(response.outcome);
   }
 };
 

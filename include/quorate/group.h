@@ -148,14 +148,15 @@ class QUORATE_API Group {
   // Waits for a state: calls `check` as a linearizable read, and again whenever this node has
   // applied more entries, until it returns true. If the wait fails, the last call receives the
   // reason, and no state machine. Of the options, only `timeout` and `cancel` apply. Without a
-  // deadline, the wait lasts as long as this node can reach a leader (docs/library/reads.md).
+  // timeout, the wait lasts as long as this node can reach a leader (docs/library/reads.md).
   // `check` must not block or throw.
   void read_until(Check check, const RequestOptions& options = {}) const;
 
   // Returns the committed commands in this node's log, in order, starting at the index `first`. One
   // call returns at most about a megabyte, and an empty list if there is no such command yet. If
   // `first` is 0, starts at the oldest entry in the log. Returns ErrorCode::kNotFound if a snapshot
-  // has replaced the entry at `first`. The result includes commands that the state machine has
+  // has replaced the entry at `first`, and kUnavailable if the node has stopped or is repairing the
+  // group. The result includes commands that the state machine has
   // rejected.
   Future<Result<std::vector<LoggedCommand>>> read_log(Index first) const;
 

@@ -125,7 +125,7 @@ class QUORATE_API Node {
   // After Removal::kAllMembers, never use the id of the group again.
   Future<Outcome> remove(GroupId group, Removal removal = Removal::kThisNode);
 
-  // ---- Status. These functions return an error if the node is closed.
+  // ---- Status. These functions return ErrorCode::kUnavailable if the node has stopped.
 
   // Returns the status of all groups on this node, ordered by id.
   Future<Result<std::vector<GroupStatus>>> status() const;

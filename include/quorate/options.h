@@ -90,7 +90,8 @@ struct RequestOptions {
   // of any other request that times out is unknown. This option replaces
   // NodeOptions::request_timeout.
   std::optional<std::chrono::milliseconds> timeout = {};
-  // A stop request on this token ends the request at once, as if its deadline had passed.
+  // A stop request on this token ends the request immediately. A read is then refused as
+  // Refusal::kCancelled. A command that may have reached the log has an unknown outcome.
   std::stop_token cancel = {};
   // If this is not 0, the request is refused unless this node leads in this term. Pass the term of
   // NodeEvent::kLeaderReady to ensure that no other leader commits between your requests.

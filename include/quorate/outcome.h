@@ -1,10 +1,9 @@
-// Outcome: the answer to a request: its result, and whether the request took effect.
+// Outcome: the result of a request, and whether the request took effect.
 //
-// After an error, a client needs to know whether its command can still take effect. Outcome::status
-// answers this question. A request that was refused or has failed has no effect, and can be
-// repeated on any node. A request with an unknown outcome may have taken effect, may still take
-// effect, or may never do so. Repeating it may execute the command twice, unless the state machine
-// recognizes repeated commands (session.h).
+// After an error, the caller needs to know whether its command can still take effect. A refused
+// request has no effect, and Outcome::may_retry() says whether sending it again can help. A request
+// with an unknown outcome may have taken effect, may still do so, or may never do so. Retrying it
+// can execute the command twice, unless the state machine deduplicates commands (session.h).
 #pragma once
 
 #include <cstdint>
@@ -20,8 +19,7 @@ namespace quorate {
 // The effect of a request.
 enum class OutcomeStatus : std::uint8_t {
   kDone,     // the request took effect; Outcome::result has the state machine's result
-  kRefused,  // the request was not accepted, and has no effect; Outcome::refusal has the reason
-  kFailed,   // another entry was committed in its place, so the request has no effect
+  kRefused,  // the request has no effect; Outcome::refusal has the reason
   kUnknown,  // the request may have taken effect, may still do so, or may never do so
 };
 QUORATE_API const char* describe(OutcomeStatus status);
@@ -35,13 +33,17 @@ enum class Refusal : std::uint8_t {
   // The leader has not committed an entry of its term yet, a learner has not caught up, or this
   // node is still starting or repairing the group.
   kNotReady,
-  kTimedOut,  // no majority answered in time; a read has no effect, and a transfer was cancelled
-  kInvalid,   // the request is not valid; Outcome::detail has the reason
-  kShutDown,  // the node was stopped, or its state machine has failed; see Outcome::detail
+  kTimedOut,       // the timeout passed before the request could take effect
+  kInvalid,        // the request is not valid; Outcome::detail has the reason
+  kShutDown,       // the node was stopped, or its state machine has failed; see Outcome::detail
   kInternalError,  // this node no longer takes part in the group, because of a bug in Quorate
   kRejected,       // the state machine has rejected the command; see Outcome::rejected_as()
   kForbidden,      // this client may not send the command (ClientPortOptions::authorize)
   kNeedsUpgrade,   // a member lacks the version that the request needs; Outcome::detail names it
+  kSuperseded,     // the leader changed, and another entry was committed in the command's place
+  kCancelled,      // RequestOptions::cancel ended the request before it could take effect
+  kIo,             // a snapshot, a backup or a new group couldn't be written; see Outcome::detail
+  kConflict,       // the members have changed since RequestOptions::configuration_index
 };
 QUORATE_API const char* describe(Refusal refusal);
 
@@ -56,6 +58,14 @@ struct Outcome {
   std::optional<int> reason = {};  // the reason that the state machine has passed to Rejected
 
   [[nodiscard]] bool done() const { return status == OutcomeStatus::kDone; }
+  // Returns whether a retry is both safe and worthwhile: the request had no effect, and the reason
+  // is temporary. Back off first, and after Refusal::kNotLeader, send the retry to `leader`.
+  [[nodiscard]] bool may_retry() const {
+    return refusal == Refusal::kNotLeader || refusal == Refusal::kBusy ||
+           refusal == Refusal::kTransferring || refusal == Refusal::kChangePending ||
+           refusal == Refusal::kNotReady || refusal == Refusal::kTimedOut ||
+           refusal == Refusal::kSuperseded;
+  }
   // Returns whether the state machine has rejected the command for this reason (see Rejected).
   template <class Enum>
   requires std::is_enum_v<Enum>

@@ -9,17 +9,20 @@
 #include <variant>
 
 #include "quorate/export.h"
+#include "quorate/types.h"
 
 namespace quorate {
 
 // The kind of an error, for programs that react to it.
 enum class ErrorCode {
-  kInvalid,    // an argument or an input is invalid; the message names the field
-  kNotFound,   // something does not exist
-  kCorrupt,    // data is damaged
-  kExhausted,  // a limit was reached: memory, disk space or the length of a queue
-  kIo,         // the operating system reported an error
+  kInvalid,      // an argument or an input is invalid; the message names the field
+  kNotFound,     // something does not exist
+  kCorrupt,      // data is damaged
+  kExhausted,    // a limit was reached: memory, disk space or the length of a queue
+  kIo,           // the operating system reported an error
+  kUnavailable,  // the node has stopped, or is still starting or repairing the group
 };
+QUORATE_API const char* describe(ErrorCode code);
 
 // The reason why something failed.
 struct Error {
@@ -28,6 +31,8 @@ struct Error {
   // If a state machine has rejected a command: the reason that it has passed to Rejected, if any.
   std::optional<int> reason = {};
 };
+// Returns the message, which operator<< also prints.
+inline const std::string& describe(const Error& error) { return error.message; }
 
 // Internal: throws std::logic_error with this message.
 [[noreturn, gnu::cold]] QUORATE_API void fail_result(const std::string& message);
@@ -43,13 +48,10 @@ class [[nodiscard]] Result {
   using value_type = T;      // as in std::expected
   using error_type = Error;  // as in std::expected
 
-  Result()
-    requires std::is_void_v<T>
-      : state_(Value{}) {}
+  Result() requires std::is_void_v<T> : state_(Value{}) {}
   Result(Value value) : state_(std::move(value)) {}  // NOLINT(google-explicit-constructor)
   Result(const char* text)                           // NOLINT(google-explicit-constructor)
-    requires std::is_same_v<T, std::string>
-      : state_(Value{text}) {}
+      requires std::is_same_v<T, std::string> : state_(Value{text}) {}
   Result(Error error) : state_(std::move(error)) {}  // NOLINT(google-explicit-constructor)
 
   [[nodiscard]] bool has_value() const { return state_.index() == 0; }

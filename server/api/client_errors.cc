@@ -102,6 +102,9 @@ Fault fault_of(Refusal refusal) {
     case Refusal::kNotReady:
     case Refusal::kChangePending:
       return fault::kNoLeader;
+    case Refusal::kSuperseded:
+      return fault::kLeaderChanged;
+    case Refusal::kCancelled:
     case Refusal::kTimedOut:  // no quorum has confirmed the read
       return fault::kTimedOut;
     case Refusal::kBusy:
@@ -109,10 +112,12 @@ Fault fault_of(Refusal refusal) {
     case Refusal::kShutDown:
       return fault::kStopped;
     case Refusal::kInternalError:
+    case Refusal::kIo:
       return fault::kStoreFailed;
     case Refusal::kInvalid:
     case Refusal::kRejected:
     case Refusal::kForbidden:
+    case Refusal::kConflict:
     case Refusal::kNeedsUpgrade:
       return fault::kBadRequest;
   }
@@ -129,8 +134,6 @@ rpc::Status status_of(const Outcome& outcome) {
       return {};
     case OutcomeStatus::kRefused:
       return status_of(fault_of(outcome.refusal.value()));
-    case OutcomeStatus::kFailed:
-      return status_of(fault::kLeaderChanged);
     case OutcomeStatus::kUnknown:
       return status_of(fault::kTimedOut);
   }

@@ -96,7 +96,7 @@ TEST_F(ClusterBackendTest, OnlyCommandsOfClientsHaveASizeLimit) {
 TEST_F(ClusterBackendTest, AnErrorShowsWhetherARequestMayHaveTakenEffect) {
   EXPECT_TRUE(status_of(done_at({})).ok());
   EXPECT_EQ(status_of(unknown("")), status_of(fault::kTimedOut));
-  EXPECT_EQ(status_of(failed_at({}, "")), status_of(fault::kLeaderChanged));
+  EXPECT_EQ(status_of(refused(Refusal::kSuperseded, "")), status_of(fault::kLeaderChanged));
   EXPECT_EQ(status_of(refused(Refusal::kTransferring, "")), status_of(fault::kNoLeader));
   EXPECT_EQ(status_of(refused(Refusal::kShutDown, "")), status_of(fault::kStopped));
 }

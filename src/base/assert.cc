@@ -21,4 +21,22 @@ void fail_result(const std::string& message) {
   throw AssertionFailed{"a Result was used without checking it: " + message};
 }
 
+const char* describe(ErrorCode code) {
+  switch (code) {
+    case ErrorCode::kInvalid:
+      return "invalid";
+    case ErrorCode::kNotFound:
+      return "not found";
+    case ErrorCode::kCorrupt:
+      return "corrupt";
+    case ErrorCode::kExhausted:
+      return "exhausted";
+    case ErrorCode::kIo:
+      return "io";
+    case ErrorCode::kUnavailable:
+      return "unavailable";
+  }
+  return "?";
+}
+
 }  // namespace quorate

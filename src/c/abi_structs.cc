@@ -189,6 +189,8 @@ quorate_status status_of_refusal(Refusal why) {
       return QUORATE_BUSY;
     case Refusal::kInvalid:
     case Refusal::kForbidden:
+    case Refusal::kConflict:   // the C interface has no conditional changes
+    case Refusal::kCancelled:  // and no cancellation
       return QUORATE_INVALID;
     case Refusal::kRejected:
       return QUORATE_REJECTED;
@@ -200,8 +202,12 @@ quorate_status status_of_refusal(Refusal why) {
     case Refusal::kChangePending:
     case Refusal::kNotReady:
     case Refusal::kTimedOut:
-    case Refusal::kShutDown:
+    case Refusal::kSuperseded:
       return QUORATE_NO_EFFECT;
+    case Refusal::kShutDown:
+      return QUORATE_UNAVAILABLE;
+    case Refusal::kIo:
+      return QUORATE_IO;
   }
   return QUORATE_NO_EFFECT;
 }
@@ -212,8 +218,6 @@ quorate_status status_of_outcome(const Outcome& outcome) {
       return QUORATE_OK;
     case OutcomeStatus::kRefused:
       return status_of_refusal(outcome.refusal.value());
-    case OutcomeStatus::kFailed:
-      return QUORATE_NO_EFFECT;
     case OutcomeStatus::kUnknown:
       return QUORATE_UNKNOWN;
   }
@@ -255,6 +259,8 @@ AbiOutcome outcome_of_error(const Error& error) {
       return refused(QUORATE_EXHAUSTED, error.message);
     case ErrorCode::kIo:
       return refused(QUORATE_IO, error.message);
+    case ErrorCode::kUnavailable:
+      return refused(QUORATE_UNAVAILABLE, error.message);
   }
   return refused(QUORATE_INVALID, error.message);
 }

@@ -150,8 +150,15 @@ const char* quorate_status_name(quorate_status status) {
       return "QUORATE_REJECTED";
     case QUORATE_NEEDS_UPGRADE:
       return "QUORATE_NEEDS_UPGRADE";
+    case QUORATE_UNAVAILABLE:
+      return "QUORATE_UNAVAILABLE";
   }
   return "an unknown status";
+}
+
+int quorate_may_retry(quorate_status status) {
+  return status == QUORATE_NOT_LEADER || status == QUORATE_BUSY || status == QUORATE_NO_EFFECT ? 1
+                                                                                               : 0;
 }
 
 quorate_status quorate_core_config_defaults(quorate_core_config* config, uint32_t version,

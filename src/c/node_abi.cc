@@ -106,7 +106,8 @@ Outcome with_answer(Outcome outcome, Result<std::string> answer) {
   if (answer) {
     outcome.result = std::move(*answer);
   } else {
-    outcome.status = OutcomeStatus::kFailed;
+    outcome.status = OutcomeStatus::kRefused;
+    outcome.refusal = Refusal::kInvalid;
     outcome.detail = answer.error().message;
   }
   return outcome;

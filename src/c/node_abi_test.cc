@@ -136,7 +136,7 @@ class NodeAbiTest : public quorate::testing::ApiTest {
 TEST_F(NodeAbiTest, AQueryThatThrowsReturnsAnError) {
   const quorate_node node = open_rude_node();
   EXPECT_EQ(quorate_node_read(node, 1, QUORATE_READ_LOCAL, query_rude, nullptr, nullptr, &error_),
-            QUORATE_NO_EFFECT);
+            QUORATE_INVALID);
   EXPECT_THAT(error_.message, HasSubstr("query() threw: ask somebody else"));
   EXPECT_EQ(quorate_node_close(node, &error_), QUORATE_OK);
 }

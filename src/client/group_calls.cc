@@ -75,7 +75,7 @@ void GroupCalls::add(RemoteCall call) {
   next_deadline_ = std::min(next_deadline_, call.deadline);
   const auto added = calls_.emplace(++last_number_, std::move(call)).first;
   if (added->second.cancel.stop_requested()) {
-    give_up(added, "the request was cancelled");
+    give_up(added, cancelled());
   } else if (added->second.closes_session && !session_) {
     finish(added, done_at({}));
   }
@@ -86,9 +86,10 @@ void GroupCalls::end_late_calls(Instant now) {
   for (auto each = calls_.begin(); each != calls_.end();) {
     const auto call = each++;
     if (call->second.cancel.stop_requested()) {
-      give_up(call, "the request was cancelled");
+      give_up(call, cancelled());
     } else if (call->second.deadline <= now) {
-      give_up(call, "its deadline has passed" + (last_error_.empty() ? "" : ": " + last_error_));
+      const std::string cause = last_error_.empty() ? "" : ": " + last_error_;
+      give_up(call, refused(Refusal::kTimedOut, "the request timed out" + cause));
     } else {
       next_deadline_ = std::min(next_deadline_, call->second.deadline);
     }
@@ -97,15 +98,15 @@ void GroupCalls::end_late_calls(Instant now) {
 
 void GroupCalls::end_all_calls(const std::string& why) {
   while (!calls_.empty()) {
-    give_up(calls_.begin(), why);
+    give_up(calls_.begin(), refused(Refusal::kShutDown, why));
   }
 }
 
-void GroupCalls::give_up(Calls::iterator at, const std::string& why) {
+void GroupCalls::give_up(Calls::iterator at, Outcome refusal) {
   const RemoteCall& call = at->second;
   const bool is_unknown =
       call.kind != ClientRequestKind::kQuery && (call.is_sent || call.may_have_effect);
-  finish(at, is_unknown ? unknown(why) : refused(Refusal::kTimedOut, why));
+  finish(at, is_unknown ? unknown(refusal.detail) : std::move(refusal));
 }
 
 void GroupCalls::finish(Calls::iterator at, Outcome outcome) {
@@ -319,7 +320,7 @@ void GroupCalls::replace_session() {
   for (auto each = calls_.begin(); each != calls_.end();) {
     const auto call = each++;
     if (call->second.may_have_effect) {
-      give_up(call, "the session ended before the result arrived");
+      finish(call, unknown("the session ended before the result arrived"));
     } else {
       call->second.numbered = {};
     }

@@ -37,7 +37,7 @@ struct RemoteCall {
   std::uint64_t known = 0;  // ClientRequest::known; not 0 for a call of wait_for_change()
   bool closes_session = false;
   Instant deadline = kNever;
-  // If this is set, each renewal of a wait moves `timeout` this far into the future.
+  // If this is set, each renewal of a wait moves `deadline` this far into the future.
   std::optional<Duration> renewed_deadline = {};
   std::function<void(Outcome)> done = {};
   std::shared_ptr<std::stop_callback<std::function<void()>>> on_cancel = {};
@@ -87,7 +87,7 @@ class GroupCalls {
  private:
   using Calls = std::map<std::uint64_t, RemoteCall>;
 
-  void give_up(Calls::iterator at, const std::string& why);
+  void give_up(Calls::iterator at, Outcome refusal);
   void finish(Calls::iterator at, Outcome outcome);
 
   void send_calls(Instant now);

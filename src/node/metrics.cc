@@ -20,7 +20,7 @@ void add_requests(PrometheusWriter& text, const std::string& self,
   text.begin("quorate_requests_total", MetricKind::kCounter,
              "Answered requests, by kind and outcome.");
   constexpr std::array kStatuses{OutcomeStatus::kDone, OutcomeStatus::kRefused,
-                                 OutcomeStatus::kFailed, OutcomeStatus::kUnknown};
+                                 OutcomeStatus::kUnknown};
   for (std::size_t kind = 0; kind < kNames.size(); ++kind) {
     for (const OutcomeStatus status : kStatuses) {
       const auto count =

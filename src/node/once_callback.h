@@ -27,8 +27,9 @@ class Interruptible {
   Interruptible& operator=(const Interruptible&) = delete;
   virtual ~Interruptible() = default;
 
-  // Ends the request for this reason, unless it is already answered. Thread-safe.
-  virtual void interrupt(const char* why) = 0;
+  // Ends the request, unless it is already answered. `refusal` is the outcome if the request can't
+  // have had an effect. Thread-safe.
+  virtual void interrupt(Outcome refusal) = 0;
 
   std::unique_ptr<std::stop_callback<std::function<void()>>> on_cancel;
 };
@@ -52,7 +53,7 @@ class Interrupter {
     }
     if (options.cancel.stop_possible()) {
       request->on_cancel = std::make_unique<std::stop_callback<std::function<void()>>>(
-          options.cancel, [weak] { interrupt(weak, "the request was cancelled"); });
+          options.cancel, [weak] { interrupt(weak, cancelled()); });
     }
   }
   // Returns the deadline of a request. Limits it to a year, so that no sum overflows.
@@ -63,9 +64,9 @@ class Interrupter {
   }
 
  private:
-  static void interrupt(const std::weak_ptr<Interruptible>& weak, const char* why) {
+  static void interrupt(const std::weak_ptr<Interruptible>& weak, Outcome refusal) {
     if (const auto request = weak.lock()) {
-      request->interrupt(why);
+      request->interrupt(std::move(refusal));
     }
   }
   void add(Instant at, const std::weak_ptr<Interruptible>& request) {
@@ -78,7 +79,8 @@ class Interrupter {
   }
   void expire(Instant now) {
     while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
-      interrupt(deadlines_.extract(deadlines_.begin()).mapped(), "its deadline has passed");
+      interrupt(deadlines_.extract(deadlines_.begin()).mapped(),
+                refused(Refusal::kTimedOut, "the request timed out"));
     }
     loop_.set(timer_, deadlines_.empty() ? kNever : deadlines_.begin()->first);
   }
@@ -108,10 +110,10 @@ class OnceCallback final : public Interruptible {
     }
   }
 
-  void interrupt(const char* why) override {
+  void interrupt(Outcome refusal) override {
     const bool is_read = request_.what == EventPublisher::RequestKind::kRead ||
                          request_.what == EventPublisher::RequestKind::kWait;
-    answer(is_read ? refused(Refusal::kTimedOut, why) : unknown(why), Rest{}...);
+    answer(is_read ? std::move(refusal) : unknown(refusal.detail), Rest{}...);
   }
   void answer(Outcome outcome, Rest... rest) {
     if (is_answered_.exchange(true)) {

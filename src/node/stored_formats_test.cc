@@ -55,7 +55,7 @@ struct Archive {
 Record full_record(std::string name) {
   return {std::move(name),
           {-300, std::uint64_t{1} << 63U, true, '\xff', 1.5F, -0.25},
-          {OutcomeStatus::kFailed, NodeId{7}, 90s, Timestamp{123456us}},
+          {OutcomeStatus::kUnknown, NodeId{7}, 90s, Timestamp{123456us}},
           {{"a\0b"s, {1, -2}}},
           {{true, false}, {-5}, {8, 9}},
           std::array{3, -4},

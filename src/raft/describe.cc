@@ -156,6 +156,14 @@ const char* describe(Refusal refusal) {
       return "forbidden";
     case Refusal::kNeedsUpgrade:
       return "needs upgrade";
+    case Refusal::kSuperseded:
+      return "superseded";
+    case Refusal::kCancelled:
+      return "cancelled";
+    case Refusal::kIo:
+      return "io";
+    case Refusal::kConflict:
+      return "conflict";
   }
   return "unknown";
 }

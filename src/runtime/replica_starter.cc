@@ -188,7 +188,7 @@ void ReplicaStarter::create(GroupId group, const Configuration& members, Done do
                      : begin_replica_from(initial_snapshot, group, std::move(*machine), members,
                                           options_.is_witness, *storage_.snapshots);
   if (!replica) {
-    done(refused(Refusal::kInvalid, replica.error().message));
+    done(refusal_of(replica.error()));
     return;
   }
   const auto initial = std::make_shared<RecoveredReplica>(std::move(*replica));

@@ -132,7 +132,7 @@ class ApiTest : public ::testing::Test {
     for (;;) {  // a command fails without any effect if a new leader replaces its entry
       Outcome outcome =
           at_the_leader([&](Group group) { return group.propose(std::to_string(amount)); });
-      if (outcome.status != OutcomeStatus::kFailed) {
+      if (outcome.refusal != Refusal::kSuperseded) {
         return outcome;
       }
     }

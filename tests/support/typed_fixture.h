@@ -111,7 +111,7 @@ class TypedApiTest : public ApiTest {
   Response<std::int64_t> deposit(std::size_t i, std::int64_t amount) {
     for (;;) {
       auto response = account(i).propose(Deposit{amount}).get();
-      if (response.outcome.status != OutcomeStatus::kFailed) {
+      if (response.outcome.refusal != Refusal::kSuperseded) {
         return response;
       }
     }

@@ -60,25 +60,31 @@ typedef enum quorate_status QUORATE_C_ENUM {
   // ---- Only for nodes
   // The request may have taken effect, may still do so, or may never do so.
   QUORATE_UNKNOWN = 9,
-  // The request was not executed and has no effect. It can be repeated. The error message has the
-  // reason.
+  // The request has no effect, for a temporary reason such as an election or a timeout.
   QUORATE_NO_EFFECT = 10,
   // Something that the call names does not exist, such as the directory of the node.
   QUORATE_NOT_FOUND = 11,
   // A limit was reached, such as memory, disk space or the length of a queue.
   QUORATE_EXHAUSTED = 12,
-  // The operating system reported an error, for example for a file or a port.
+  // The operating system reported an error, for example for a file or a port, or a snapshot or
+  // a backup couldn't be written.
   QUORATE_IO = 13,
   // This function waits for the node, so it cannot be called within a callback. It did nothing.
   QUORATE_IN_CALLBACK = 14,
   // The state machine has rejected the command with quorate_reject().
   QUORATE_REJECTED = 15,
   // A member lacks the version that the request needs. The error message names the member.
-  QUORATE_NEEDS_UPGRADE = 16
+  QUORATE_NEEDS_UPGRADE = 16,
+  // The node has stopped, or its state machine has failed. The request has no effect.
+  QUORATE_UNAVAILABLE = 17
 } quorate_status;
 
 // Returns the name of the status, such as `QUORATE_NOT_LEADER`. Never returns NULL.
 QUORATE_C_API const char* quorate_status_name(quorate_status status);
+
+// Returns 1 if a retry is both safe and worthwhile: the request had no effect, and the reason is
+// temporary. Back off first, and after QUORATE_NOT_LEADER, send the retry to the leader.
+QUORATE_C_API int quorate_may_retry(quorate_status status);
 
 // The reason why a call has failed. The caller provides this struct, and the call fills it.
 typedef struct quorate_error {

@@ -260,7 +260,7 @@ QUORATE_C_API quorate_status quorate_node_close(quorate_node node, quorate_error
 //
 //   QUORATE_OK        the request took effect
 //   QUORATE_UNKNOWN   it may have taken effect, may still do so, or may never
-//   any other status  it has no effect, and can be repeated
+//   any other status  it has no effect; quorate_may_retry() says whether a retry can help
 //
 // Within a callback, these functions return QUORATE_IN_CALLBACK, because the node would wait for
 // itself. Use quorate_node_propose_async() there.
@@ -318,7 +318,7 @@ typedef enum quorate_read_kind QUORATE_C_ENUM {
 
 // Calls `query` with the state machine, between two commands. `query` returns its result through
 // `answer`, and must not block or change the state. The caller frees `*outcome`. Every member
-// serves reads. If `query` fails, the read returns QUORATE_NO_EFFECT, and the state machine
+// serves reads. If `query` fails, the read returns QUORATE_INVALID, and the state machine
 // continues.
 typedef int (*quorate_query)(void* machine, void* context, quorate_sink answer);
 QUORATE_C_API quorate_status quorate_node_read(quorate_node node, uint64_t group, uint32_t kind,

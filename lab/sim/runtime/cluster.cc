@@ -344,7 +344,6 @@ class Run {
         operation.result = std::move(result);
         break;
       case quorate::OutcomeStatus::kRefused:
-      case quorate::OutcomeStatus::kFailed:
         count("refused request", 1);
         --report_.begun;
         is_checked_[place] = false;  // the operation had no effect

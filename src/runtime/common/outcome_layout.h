@@ -11,14 +11,12 @@ namespace quorate {
 constexpr std::uint8_t last_of(OutcomeStatus) {
   return static_cast<std::uint8_t>(OutcomeStatus::kUnknown);
 }
-constexpr std::uint8_t last_of(Refusal) {
-  return static_cast<std::uint8_t>(Refusal::kNeedsUpgrade);
-}
+constexpr std::uint8_t last_of(Refusal) { return static_cast<std::uint8_t>(Refusal::kConflict); }
 
 void layout(auto& io, Is<Outcome> auto& v) {
   io("status", v.status);
   Refusal why = v.refusal.value_or(Refusal{});  // has a meaning only in a refusal
-  io("why", why);
+  io("refusal", why);
   if constexpr (requires { io.fail(""); }) {
     if (v.status == OutcomeStatus::kRefused) {
       v.refusal = why;

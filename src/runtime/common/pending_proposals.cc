@@ -72,7 +72,7 @@ void PendingProposals::take_applied(std::span<const Entry> entries,
       due.push_back(batch.take_first(kept));
     }
     if (!batch.empty()) {
-      batch.end(failed_at({}, "another leader's entry was committed in its place"));
+      batch.end(refused(Refusal::kSuperseded, "another leader's entry was committed in its place"));
     }
   });
   // Only a membership change can be out of place.

@@ -68,7 +68,7 @@ TEST_F(PendingProposalsTest, AProposalFailsIfAnEntryOfAnotherTermIsAppliedAtItsI
   wait(at(5, 2));
   apply({entry(5, 3)});
   EXPECT_THAT(done(), IsEmpty());
-  EXPECT_THAT(heard_, ElementsAre(HasSubstr("failed at 5/2")));
+  EXPECT_THAT(heard_, ElementsAre(HasSubstr("superseded at 5/2")));
 }
 
 // After the first two proposals, the log was truncated. Then this node became leader again, and
@@ -79,10 +79,10 @@ TEST_F(PendingProposalsTest, TheTermDecidesBetweenTwoProposalsAtOneIndex) {
   wait(at(5, 4));
   apply({entry(5, 4)});
   EXPECT_THAT(done(), ElementsAre(5));
-  EXPECT_THAT(heard_, ElementsAre(HasSubstr("failed at 5/2")));
+  EXPECT_THAT(heard_, ElementsAre(HasSubstr("superseded at 5/2")));
   EXPECT_EQ(proposals_.size(), 1U);
   apply({entry(6, 4)});
-  EXPECT_THAT(heard_, ElementsAre(HasSubstr("failed at 5/2"), HasSubstr("failed at 6/2")));
+  EXPECT_THAT(heard_, ElementsAre(HasSubstr("superseded at 5/2"), HasSubstr("superseded at 6/2")));
 }
 
 TEST_F(PendingProposalsTest, ANewLeaderCutsABatch) {
@@ -91,9 +91,9 @@ TEST_F(PendingProposalsTest, ANewLeaderCutsABatch) {
   EXPECT_THAT(done(), ElementsAre(5));
   apply({entry(6, 2), entry(7, 3)});
   EXPECT_THAT(done(), ElementsAre(6));
-  EXPECT_THAT(heard_, ElementsAre(HasSubstr("failed at 7/2")));
+  EXPECT_THAT(heard_, ElementsAre(HasSubstr("superseded at 7/2")));
   proposals_.on_snapshot(Index{8});
-  EXPECT_THAT(heard_, ElementsAre(HasSubstr("failed at 7/2"), HasSubstr("unknown at 8/2")));
+  EXPECT_THAT(heard_, ElementsAre(HasSubstr("superseded at 7/2"), HasSubstr("unknown at 8/2")));
   EXPECT_TRUE(proposals_.empty());
 }
 
@@ -104,8 +104,8 @@ TEST_F(PendingProposalsTest, BatchesOfTwoTermsCanOverlap) {
   EXPECT_THAT(done(), ElementsAre(5, 6));
   apply({entry(7, 4), entry(8, 4)});
   EXPECT_THAT(done(), ElementsAre(7));
-  EXPECT_THAT(heard_, ElementsAre(HasSubstr("failed at 6/2"), HasSubstr("failed at 7/2"),
-                                  HasSubstr("failed at 8/2")));
+  EXPECT_THAT(heard_, ElementsAre(HasSubstr("superseded at 6/2"), HasSubstr("superseded at 7/2"),
+                                  HasSubstr("superseded at 8/2")));
   EXPECT_TRUE(proposals_.empty());
 }
 

@@ -10,8 +10,6 @@ const char* describe(OutcomeStatus status) {
       return "done";
     case OutcomeStatus::kRefused:
       return "refused";
-    case OutcomeStatus::kFailed:
-      return "failed";
     case OutcomeStatus::kUnknown:
       return "unknown";
   }
@@ -56,12 +54,9 @@ Outcome rejected_at(LogPosition position, const Error& rejection) {
   return outcome;
 }
 
-Outcome failed_at(LogPosition position, std::string detail) {
-  Outcome outcome;
-  outcome.status = OutcomeStatus::kFailed;
-  outcome.position = position;
-  outcome.detail = std::move(detail);
-  return outcome;
+Outcome refusal_of(const Error& error) {
+  const bool is_io = error.code == ErrorCode::kIo || error.code == ErrorCode::kExhausted;
+  return refused(is_io ? Refusal::kIo : Refusal::kInvalid, error.message);
 }
 
 Outcome unknown(std::string detail, LogPosition position) {

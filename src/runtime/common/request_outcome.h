@@ -24,7 +24,8 @@ using Done = std::function<void(Outcome)>;
 Outcome done_at(LogPosition position, std::string result = {});
 Outcome refused(Refusal why, std::string detail, NodeId leader = {});
 Outcome rejected_at(LogPosition position, const Error& rejection);
-Outcome failed_at(LogPosition position, std::string detail);
+// Returns the refusal for a request whose files couldn't be read or written.
+Outcome refusal_of(const Error& error);
 Outcome unknown(std::string detail, LogPosition position = {});
 
 // Returns the outcome of a request whose deadline has passed while it waited for a leader.
@@ -32,7 +33,7 @@ inline Outcome no_leader() {
   return refused(Refusal::kNotLeader, "no leader has accepted the request in time");
 }
 // Returns the outcome of a request that was cancelled before it could take effect.
-inline Outcome cancelled() { return refused(Refusal::kTimedOut, "the request was cancelled"); }
+inline Outcome cancelled() { return refused(Refusal::kCancelled, "the request was cancelled"); }
 
 // Returns whether a request that this member's replica has refused may wait for a leader. All other
 // refusals go to the caller.
@@ -79,6 +80,7 @@ struct RequestConditions {
   Index min_index = {};
   bool is_timed = false;  // the leader writes its time into the command (command_timer.h)
   std::uint32_t min_version = 0;
+  Index configuration_index = {};
 };
 
 }  // namespace quorate

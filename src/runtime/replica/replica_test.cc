@@ -162,7 +162,7 @@ TEST_F(ReplicaTest, AForwardedProposalIsDoneWhenThisMemberAppliesItsEntry) {
   EXPECT_THAT(answers_, IsEmpty()) << "the entry is not durable here";
   replica_.add_event(Persisted{turn_.writes.back().number});
   turn();
-  EXPECT_THAT(answers_, ElementsAre(StartsWith("failed at 1/7"), "done at 1/1"));
+  EXPECT_THAT(answers_, ElementsAre(StartsWith("refused: superseded at 1/7"), "done at 1/1"));
   answers_.clear();
   await(1, 2);
   EXPECT_THAT(answers_, ElementsAre(StartsWith("unknown at 1/1"))) << "it was applied before";

@@ -437,7 +437,7 @@ void Applier::on_snapshot_ended(GroupId group, GroupState& state, SnapshotEnded&
     driver_.post(CoreEvent{group, SnapshotTaken{ended.made->last.index}});
   }
   for (const Done& done : std::exchange(state.snapshot_callbacks, {})) {
-    done(ended.made ? done_at(ended.made->last) : refused(Refusal::kInvalid, ended.why));
+    done(ended.made ? done_at(ended.made->last) : refused(Refusal::kIo, ended.why));
   }
   if (ended.made) {
     state.snapshot = ended.made->last;
@@ -495,7 +495,7 @@ void Applier::on_take_snapshot(GroupId group, GroupState& state, TakeSnapshot& t
     if (take.is_for_log_budget) {  // on a full disk, the request comes once a second
       state.next_snapshot = env_.now() + kSnapshotRetryDelay;
     }
-    take.done(refused(Refusal::kInvalid, begun.error().message));
+    take.done(refused(Refusal::kIo, begun.error().message));
     return;
   }
   state.snapshot_callbacks.push_back(std::move(take.done));

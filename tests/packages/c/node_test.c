@@ -93,9 +93,7 @@ static void close_nodes(cluster* c) {
   }
 }
 
-static int has_no_effect(quorate_status status) {
-  return status == QUORATE_NOT_LEADER || status == QUORATE_BUSY || status == QUORATE_NO_EFFECT;
-}
+static int has_no_effect(quorate_status status) { return quorate_may_retry(status); }
 
 // A copy of a quorate_outcome. The result is a text.
 typedef struct reply {
@@ -415,7 +413,7 @@ static void test_a_machine_that_fails_ends_its_group_alone(void) {
   CHECK(quorate_node_open(&config, &c.nodes[0], &error) == QUORATE_OK);
   propose(&c, "1", NULL);
   CHECK(quorate_node_read(c.nodes[0], 1, QUORATE_READ_LINEARIZABLE, fail_to_answer, NULL, NULL,
-                          &error) == QUORATE_NO_EFFECT);
+                          &error) == QUORATE_INVALID);
   CHECK(strstr(error.message, "query() returned 2: not today") != NULL);
   CHECK(quorate_node_wait_for_change(c.nodes[0], 1, query_total, &kept_sink, "0", 1, 0, NULL,
                                      &error) == QUORATE_OK);

@@ -203,7 +203,7 @@ TEST_F(OneEntryAtATime, ANewLeaderKeepsOnlyTheBeginningOfABatch) {
   ASSERT_LT(kept.size(), letters.size());
   EXPECT_EQ(kept, letters.substr(0, kept.size()));
   std::vector<OutcomeStatus> expected(kept.size(), OutcomeStatus::kDone);
-  expected.resize(letters.size(), OutcomeStatus::kFailed);
+  expected.resize(letters.size(), OutcomeStatus::kRefused);
   EXPECT_EQ(statuses(), expected);
 }
 

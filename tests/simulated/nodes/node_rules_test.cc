@@ -171,7 +171,9 @@ TEST_F(NodeRules, Rule10ACommandThatAnotherLeaderHasReplacedHasFailed) {
       kWaitTimeout));
   put_until_done("a", "2");
   world.network().heal();
-  EXPECT_EQ(status_in(answer), OutcomeStatus::kFailed);
+  ASSERT_EQ(status_in(answer), OutcomeStatus::kRefused);
+  EXPECT_EQ((*answer)->refusal, Refusal::kSuperseded);
+  EXPECT_TRUE((*answer)->may_retry());
   EXPECT_EQ(get(first, "a"), "2");
 }
 
