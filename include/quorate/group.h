@@ -21,6 +21,7 @@
 #include <string>
 #include <string_view>
 #include <type_traits>
+#include <typeinfo>
 #include <utility>
 #include <vector>
 
@@ -120,18 +121,18 @@ class QUORATE_API Group {
   // ---- Commands
 
   // Replicates a command and applies it. If it succeeds, Outcome::result is the result of the state
-  // machine. Only the leader accepts commands. Another node forwards them if NodeOptions::forward
-  // is set. Otherwise it refuses them, and names the leader in Outcome::leader. A command of more
-  // than kMaxCommandBytes is refused as Refusal::kInvalid.
+  // machine. A follower forwards the command to the leader, unless NodeOptions::forward is false. A
+  // command is refused as Refusal::kInvalid if it exceeds kMaxCommandBytes, or if the group has a
+  // typed state machine, whose commands need a Replicated handle (typed.h).
   //
   // The commands that one thread proposes to a group at one node take effect in that order,
   // although some may have no effect. A read does not wait for them (docs/library/guarantees.md).
   void propose(std::string_view command, const RequestOptions& options,
                Callback<Outcome> done) const {
-    submit(command, false, options, std::move(done));
+    submit(command, typeid(void), options, std::move(done));
   }
   void propose(std::string_view command, Callback<Outcome> done) const {
-    submit(command, false, {}, std::move(done));
+    submit(command, typeid(void), {}, std::move(done));
   }
   Future<Outcome> propose(std::string_view command, const RequestOptions& options = {}) const;
 
@@ -210,9 +211,9 @@ class QUORATE_API Group {
   friend class Replicated;
 
   Group(std::shared_ptr<NodeImplementation> node, GroupId id);
-  // If `is_timed` is set, the leader writes its time into the command.
-  void submit(std::string_view command, bool is_timed, const RequestOptions& options,
-              Callback<Outcome>&& done) const;
+  // `machine` is the typed state machine for which the command was encoded, or void.
+  void submit(std::string_view command, const std::type_info& machine,
+              const RequestOptions& options, Callback<Outcome>&& done) const;
   void submit_read(ReadKind kind, Callback<const Outcome&, const StateMachine*> query,
                    const RequestOptions& options) const;
 

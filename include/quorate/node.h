@@ -101,7 +101,9 @@ class QUORATE_API Node {
 
   [[nodiscard]] NodeId id() const;
   // Returns a handle for a group. Requests to a group that is not on this node are refused.
-  [[nodiscard]] Group group(GroupId id = kFirstGroup) const;
+  [[nodiscard]] Group group(GroupId id) const;
+  // Returns a handle for the first group in NodeOptions::groups.
+  [[nodiscard]] Group group() const;
 
   // ---- More groups. Future::then() passes the outcome to a callback.
 

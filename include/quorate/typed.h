@@ -17,7 +17,8 @@
 // - A command with `static constexpr int kSince = 2` is refused until the state machines of all
 //   members have `static constexpr int kVersion = 2` or more.
 // - apply() can have a second parameter: the Timestamp of the command, or `Timers<Machine>&`.
-// - If apply() is const, its command is a query. It runs as a read, and is not written to the log.
+// - If apply() is const, its command is a query. It runs as a read, isn't written to the log, and
+//   has no timestamp.
 // - If the state machine has a function fields(), only the members that it lists are replicated.
 //   The others are local data, which `void after_load()` can rebuild after a snapshot was loaded.
 // - A large state machine can define may_fork() (memory_machine.h).
@@ -112,8 +113,9 @@ template <class Machine>
 class Replicated {
  public:
   // Uses a group whose state machine comes from typed_machine(). The node runs at least as long as
-  // a copy of this handle exists.
-  explicit Replicated(std::shared_ptr<Node> node, GroupId group = kFirstGroup)
+  // a copy of this handle exists. If the group has another type of state machine, all requests are
+  // refused as Refusal::kInvalid.
+  explicit Replicated(std::shared_ptr<Node> node, GroupId group)
       : node_(std::move(node)), group_(node_->group(group)) {}
 
   // Replicates a command and applies it, as Group::propose() does. The Response contains the result
@@ -136,16 +138,16 @@ class Replicated {
       return;
     } else if constexpr (detail::IsQuery<Machine, Command>) {
       const auto query = [command](const detail::TypedMachine<Machine>& machine) {
-        Timestamp time = machine.now();
-        return detail::call_apply(machine.state(), command, time);
+        return detail::evaluate(command, machine.state());
       };
       group_.read(query, ReadKind::kLinearizable, options).then(std::move(done));
     } else {
       RequestOptions versioned = options;
       versioned.min_version = std::max(options.min_version, detail::version_needed_by(command));
-      group_.submit(bytes, true, versioned, [done = std::move(done)](Outcome&& outcome) mutable {
-        done(detail::decode_response<Value>(std::move(outcome)));
-      });
+      group_.submit(bytes, typeid(detail::TypedMachine<Machine>), versioned,
+                    [done = std::move(done)](Outcome&& outcome) mutable {
+                      done(detail::decode_response<Value>(std::move(outcome)));
+                    });
     }
   }
 
@@ -171,7 +173,7 @@ class Replicated {
                        const RequestOptions& options = {}) const {
     using Typed = detail::TypedMachine<Machine>;
     auto run = [query = std::move(query)](const Typed& machine) mutable {
-      return detail::evaluate(query, machine.state(), machine.now());
+      return detail::evaluate(query, machine.state());
     };
     return Future<Response<detail::ValueOf<Machine, Query>>>::of([&](auto done) {
       auto check = [run = std::move(run), done = std::move(done), old = detail::encoding_of(known)](

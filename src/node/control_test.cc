@@ -283,7 +283,7 @@ TEST_F(ControlTest, AGroupIsRemovedWithItsData) {
   ASSERT_TRUE(node->join(kFirstGroup).get().done());
   EXPECT_GT(node->group().status().get().value().term, Term{});
   wait_until([&] { return account(leader()).group().add(members_[0]).get().done(); });
-  const Replicated<Account> again{node};
+  const Replicated<Account> again{node, kFirstGroup};
   wait_until([&] { return again.read(&Account::balance, ReadKind::kLocal).get().value == 1; });
 }
 

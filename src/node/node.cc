@@ -104,6 +104,8 @@ NodeId Node::id() const { return node_or_closed(implementation_)->id(); }
 
 Group Node::group(GroupId id) const { return Group{node_or_closed(implementation_), id}; }
 
+Group Node::group() const { return group(node_or_closed(implementation_)->first_group()); }
+
 Future<Outcome> Node::create(GroupId group, const std::vector<Member>& members,
                              const std::string& initial_snapshot) {
   return Future<Outcome>::of([&](Done done) {

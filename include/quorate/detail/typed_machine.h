@@ -69,6 +69,7 @@ struct CommandCheck {
   std::uint32_t version = 0;  // of the state machine
   // Passes the decoded command to `inspect`, or throws DecodingError.
   void (*decode)(std::string_view command, const Inspect& inspect) = nullptr;
+  const std::type_info* machine = &typeid(void);  // void unless the state machine is typed
 };
 
 // A timer that has neither expired nor been cancelled.
@@ -146,11 +147,10 @@ class QUORATE_API TypedMachineBase : public MemoryMachine, public TimedMachine {
 
 // ---- The apply() functions of a state machine
 
-// True if apply() takes the timers or the time as its second argument. A query gets only the time.
+// True if apply() takes the timers or the time as its second argument.
 template <class Machine, class Command>
-concept TakesTime =
-    requires(Machine& machine, Command command,
-             std::conditional_t<std::is_const_v<Machine>, Timestamp, Timers<Machine>&> time) {
+concept TakesTime = requires(Machine& machine, Command command,
+                             Timers<std::remove_const_t<Machine>>& time) {
   machine.apply(std::move(command), time);
 };
 // True if the state machine has an apply() for the command.
@@ -160,7 +160,9 @@ concept HasApply = TakesTime<Machine, Command> || requires(Machine& machine, Com
 };
 // True if the command only reads the state.
 template <class Machine, class Command>
-concept IsQuery = HasApply<const Machine, Command>;
+concept IsQuery = requires(const Machine& machine, Command command) {
+  machine.apply(std::move(command));
+};
 
 // True for each Result<T>.
 template <class T>
@@ -171,7 +173,7 @@ concept IsResult = std::is_same_v<T, Result<typename T::value_type>>;
 template <class Machine, class Command, class Time>
 auto call_apply(Machine& machine, Command command, Time& time) {
   const auto call = [&]() -> decltype(auto) {
-    if constexpr (TakesTime<Machine, Command>) {
+    if constexpr (!std::is_const_v<Machine> && TakesTime<Machine, Command>) {
       return machine.apply(std::move(command), time);
     } else if constexpr (HasApply<Machine, Command>) {  // otherwise is_valid_command() fails
       return machine.apply(std::move(command));
@@ -261,6 +263,11 @@ consteval bool is_valid_command() {
     return true;
   } else if constexpr (!HasApply<Machine, Command>) {
     static_assert(!sizeof(Command), "the state machine has no apply() for one of its Commands");
+    return false;
+  } else if constexpr (TakesTime<const Machine, Command>) {
+    static_assert(!sizeof(Command),
+                  "a query has no timestamp: put the caller's time into the query, or remove const "
+                  "from apply() to make it a command");
     return false;
   } else {
     static_assert(since_of<Command>() <= version_of<Machine>(),
@@ -400,19 +407,20 @@ std::string encoding_of(const T& value) {
 
 // Returns the result of a query, which is a function, a pointer to a member, or a command.
 template <class Machine, class Query>
-auto evaluate(Query& query, const Machine& state, [[maybe_unused]] Timestamp time) {
+auto evaluate(Query& query, const Machine& state) {
   if constexpr (std::is_invocable_v<Query&, const Machine&>) {
     return std::invoke(query, state);
   } else {
-    static_assert(IsQuery<Machine, Query>,
+    static_assert(IsQuery<Machine, std::remove_const_t<Query>>,
                   "only a query can be waited for: pass a command whose apply() is const, or a "
                   "function that accepts a const reference to the state machine");
-    return call_apply(state, query, time);
+    std::monostate no_time;
+    return call_apply(state, query, no_time);
   }
 }
 // The type of the result of evaluate().
 template <class Machine, class Query>
-using ValueOf = decltype(evaluate(std::declval<Query&>(), std::declval<const Machine&>(), {}));
+using ValueOf = decltype(evaluate(std::declval<Query&>(), std::declval<const Machine&>()));
 
 // The StateMachine that wraps the program's typed state machine.
 template <class Machine>
@@ -435,8 +443,8 @@ class TypedMachine final : public TypedMachineBase {
     // NOLINTNEXTLINE(performance-unnecessary-value-param): a query is moved into apply()
     take_command<Machine>(command, [&]<class Command>(Command decoded) {
       if constexpr (IsQuery<Machine, Command>) {
-        Timestamp time = now();
-        put_value(result, call_apply(state_, std::move(decoded), time));
+        std::monostate no_time;
+        result = encoding_of(call_apply(state_, std::move(decoded), no_time));
       } else {
         throw Rejected{std::string{type_name<Command>()} + " is not a query"};
       }
@@ -451,7 +459,7 @@ class TypedMachine final : public TypedMachineBase {
       };
       take_command<Machine>(bytes, use, kMaxCommandMemory);
     };
-    return {version(), decode};
+    return {version(), decode, &typeid(TypedMachine)};
   }
   [[nodiscard]] bool may_fork() const override {
     if constexpr (requires { state_.may_fork(); }) {
