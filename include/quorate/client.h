@@ -50,9 +50,10 @@ class QUORATE_API ClientBase {
   // Sends an encoded request. `done` receives the encoded result in Outcome::result.
   void send(std::string request, ClientRequestKind kind, const RequestOptions& options,
             Callback<Outcome> done) const;
-  // Sends an encoded query. Calls `done` as soon as the encoded result differs from `known`.
-  void wait_for_change(std::string query, std::string_view known, const RequestOptions& options,
-                       Callback<Outcome> done) const;
+  // Sends an encoded query. Calls `done` as soon as `known_part_of(result)` differs from `known`.
+  using KnownPartOf = std::string (*)(std::string_view result);
+  void wait_for_change(std::string query, std::string_view known, KnownPartOf known_part_of,
+                       const RequestOptions& options, Callback<Outcome> done) const;
 
  private:
   class Connector;  // NOLINT(cppcoreguidelines-virtual-class-destructor): it is final
@@ -124,7 +125,8 @@ class Client {
       detail::put_command<Machine>(bytes, query);
     }
     return Future<Response<Value>>::of([&](auto done) {
-      base_.wait_for_change(std::move(bytes), detail::encoding_of(known), options,
+      base_.wait_for_change(std::move(bytes), detail::encoding_of(known),
+                            detail::known_part_of<Value>, options,
                             [done = std::move(done)](Outcome&& outcome) {
                               done(detail::decode_response<Value>(std::move(outcome)));
                             });

@@ -231,8 +231,13 @@ void ClientBase::send(std::string request, ClientRequestKind kind, const Request
 }
 
 void ClientBase::wait_for_change(std::string query, std::string_view known,
-                                 const RequestOptions& options, Callback<Outcome> done) const {
-  connector_->submit({group_, ClientRequestKind::kQuery, std::move(query), digest_of_result(known)},
+                                 KnownPartOf known_part_of, const RequestOptions& options,
+                                 Callback<Outcome> done) const {
+  const std::uint64_t digest = digest_of_result(known);
+  const auto looks_unchanged = [digest, known_part_of](std::string_view result) {
+    return digest_of_result(known_part_of(result)) == digest;
+  };
+  connector_->submit({group_, ClientRequestKind::kQuery, std::move(query), digest, looks_unchanged},
                      options, std::move(done));
 }
 

@@ -16,7 +16,8 @@ constexpr Duration kSearchBeforeForwarding = std::chrono::seconds{1};
 // Returns whether a call is a wait whose result has not changed.
 bool is_unchanged(const RemoteCall& call, const Outcome& outcome) {
   return call.known != 0 && outcome.done() &&
-         (outcome.result.empty() || digest_of_result(outcome.result) == call.known);
+         (outcome.result.empty() || digest_of_result(outcome.result) == call.known ||
+          (call.looks_unchanged && call.looks_unchanged(outcome.result)));
 }
 
 // Returns the outcome of a command for which its session has returned an error.
@@ -241,6 +242,11 @@ void GroupCalls::on_response(std::size_t port, const RequestOrigin& origin, Outc
   if (origin.call == kOpening) {
     on_session_opened(outcome, now);
   } else if (is_pending && is_unchanged(call->second, outcome)) {
+    if (RemoteCall& wait = call->second;
+        !outcome.result.empty() && digest_of_result(outcome.result) != wait.known) {
+      wait.known = digest_of_result(outcome.result);  // so the port waits for the next change
+      wait.renew_at = now;
+    }
     pause_wait(call, now);
   } else if (is_pending) {
     on_result(call, std::move(outcome));

@@ -35,6 +35,8 @@ struct RemoteCall {
   ClientRequestKind kind = ClientRequestKind::kCommand;
   std::string bytes = {};
   std::uint64_t known = 0;  // ClientRequest::known; not 0 for a call of wait_for_change()
+  // Returns whether a wait's new result differs only in fields that this client doesn't have.
+  std::function<bool(std::string_view result)> looks_unchanged = {};
   bool closes_session = false;
   Instant deadline = kNever;
   // If this is set, each renewal of a wait moves `deadline` this far into the future.

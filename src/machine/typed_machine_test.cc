@@ -23,7 +23,7 @@ class TypedMachineTest : public ::testing::Test {
   template <class Typed>
   auto apply(const Typed& command, Duration time) {
     const auto result = apply_bytes(encode_command<Account>(command, Timestamp{time}));
-    return detail::ValueReader{result.value()}.next<detail::ResultOf<Account, Typed>>();
+    return detail::ValueReader::result<detail::ResultOf<Account, Typed>>(result.value());
   }
   Duration time_at(Duration leader_time) {
     return apply(GetTime{}, leader_time).time_since_epoch();

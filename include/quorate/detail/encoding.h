@@ -6,6 +6,10 @@
 // defaults are zero or empty. So a program with a new field can read old data, and an old program
 // can read new data as long as the new field is zero. A field with any other default is always
 // written, because members with different versions can have different defaults.
+//
+// In a result, each field of a struct also has its kind and size, so that an older client can skip
+// new fields. Commands and snapshots have no such tolerance: all members must execute the same
+// data.
 #pragma once
 
 #include <algorithm>
@@ -73,14 +77,16 @@ inline constexpr auto kFirstBytes = []<std::size_t... I>(std::index_sequence<I..
     bytes[count] = static_cast<unsigned char>(sum << 4U | count);
   }
   return bytes;
-}(std::make_index_sequence<kFieldCount<T>>{});
+}
+(std::make_index_sequence<kFieldCount<T>>{});
 
 // Calls `visit(i, a, b)` for each i, where a and b are the i-th elements of the two tuples.
 template <class Tuple, class Other, class Visit>
 void for_each_pair(const Tuple& first, Other&& second, Visit visit) {
   [&]<std::size_t... I>(std::index_sequence<I...>) {
     (visit(I, std::get<I>(first), std::get<I>(second)), ...);
-  }(std::make_index_sequence<std::tuple_size_v<Tuple>>{});
+  }
+  (std::make_index_sequence<std::tuple_size_v<Tuple>>{});
 }
 
 // Returns the fields of a const struct. Requires: the caller does not change them.
@@ -125,13 +131,14 @@ inline constexpr std::size_t kPieceBytes = std::size_t{64} << 10U;
 
 // Appends the encoding of a struct. `defaults` is a tuple with the initial values of its fields.
 template <class T, class Defaults>
-void put_struct(std::string& out, const T& value, const Defaults& defaults,
-                const WritePiece* write);
+void put_struct(std::string& out, const T& value, const Defaults& defaults, const WritePiece* write,
+                bool is_result = false);
 
 // Appends the encoding of a value to `out`. If the caller passes `write`, `out` is only a buffer:
 // the function flushes it to `write` in pieces of about kPieceBytes. The caller writes the rest.
 template <class T>
-void put_value(std::string& out, const T& value, const WritePiece* write = nullptr) {
+void put_value(std::string& out, const T& value, const WritePiece* write = nullptr,
+               bool is_result = false) {
   if constexpr (std::is_enum_v<T>) {
     put_value(out, static_cast<std::underlying_type_t<T>>(value));
   } else if constexpr (std::is_same_v<T, char>) {  // char is signed only on some processors
@@ -160,7 +167,7 @@ void put_value(std::string& out, const T& value, const WritePiece* write = nullp
   } else if constexpr (IsContainer<T>) {
     put_number(out, value.size());
     for (const auto& element : value) {
-      put_value<typename T::value_type>(out, element, write);
+      put_value<typename T::value_type>(out, element, write, is_result);
       if (write != nullptr && out.size() >= kPieceBytes) {
         (*write)(out);
         out.clear();
@@ -169,33 +176,42 @@ void put_value(std::string& out, const T& value, const WritePiece* write = nullp
   } else if constexpr (IsOptional<T>) {
     put_value(out, value.has_value());
     if (value) {
-      put_value(out, *value, write);
+      put_value(out, *value, write, is_result);
     }
   } else if constexpr (IsVariant<T>) {
     put_number(out, value.index());
-    std::visit([&](const auto& alternative) { put_value(out, alternative, write); }, value);
+    std::visit([&](const auto& alternative) { put_value(out, alternative, write, is_result); },
+               value);
   } else if constexpr (IsTuple<T>) {
-    std::apply([&](const auto&... each) { (put_value(out, each, write), ...); }, value);
+    std::apply([&](const auto&... each) { (put_value(out, each, write, is_result), ...); }, value);
   } else {
     static const T kDefault{};
-    put_struct(out, value, fields_to_read(kDefault), write);
+    put_struct(out, value, fields_to_read(kDefault), write, is_result);
   }
 }
 
 template <class T, class Defaults>
-void put_struct(std::string& out, const T& value, const Defaults& defaults,
-                const WritePiece* write) {
+void put_struct(std::string& out, const T& value, const Defaults& defaults, const WritePiece* write,
+                bool is_result) {
   const auto fields = fields_to_read(value);
   std::size_t count = 0;
   for_each_pair(fields, defaults, [&](std::size_t i, const auto& a, const auto& b) {
     count = is_zero(a) && is_zero(b) ? count : i + 1;
   });
-  out.push_back(static_cast<char>(kFirstBytes<T>[count]));
-  for_each_pair(fields, fields, [&](std::size_t i, const auto& field, const auto& /*same*/) {
-    if (i < count) {
-      put_value(out, field, write);
-    }
-  });
+  out.push_back(static_cast<char>(is_result ? count : kFirstBytes<T>[count]));
+  for_each_pair(fields, fields,
+                [&]<class Field>(std::size_t i, const Field& field, const auto& /*same*/) {
+                  if (i >= count) {
+                    return;
+                  }
+                  const std::size_t begin = out.size();
+                  put_value(out, field, write, is_result);
+                  if (is_result) {
+                    std::string head;
+                    put_number(head, (out.size() - begin) << 4U | kind_of<Field>());
+                    out.insert(begin, head);
+                  }
+                });
 }
 
 // ---- Decoding
@@ -208,6 +224,14 @@ class ValueReader {
   explicit ValueReader(std::string_view in, std::size_t max_depth = SIZE_MAX,
                        std::size_t max_memory = SIZE_MAX)
       : in_(in), depth_left_(max_depth), memory_left_(max_memory) {}
+
+  // Decodes the result of a command or a query.
+  template <class T>
+  static T result(std::string_view in) {
+    ValueReader reader{in};
+    reader.is_result_ = true;
+    return reader.next<T>();
+  }
 
   // Returns the next `size` bytes.
   std::string_view bytes(std::uint64_t size) {
@@ -289,19 +313,25 @@ class ValueReader {
   void take_struct(T& value, Defaults&& defaults) {
     const auto first = static_cast<unsigned char>(bytes(1).front());
     const std::size_t count = first & 15U;
-    if (count > kFieldCount<T> || kFirstBytes<T>[count] != first) {
+    if (!is_result_ && (count > kFieldCount<T> || kFirstBytes<T>[count] != first)) {
       fail_fields(type_name<T>(), count, kFieldCount<T>);
     }
     if (depth_left_-- == 0) {
       fail_invalid("the structs are nested too deeply");
     }
-    for_each_pair(fields_of(value), defaults, [&](std::size_t i, auto& field, auto& unset) {
-      if (i < count) {
-        this->take(field);
-      } else {
-        field = std::move(unset);
-      }
-    });
+    for_each_pair(fields_of(value), defaults,
+                  [&]<class Field>(std::size_t i, Field& field, auto& unset) {
+                    if (i >= count) {
+                      field = std::move(unset);
+                    } else if (is_result_ && (number() & 15U) != kind_of<Field>()) {
+                      fail_fields(type_name<T>(), count, count);
+                    } else {
+                      this->take(field);
+                    }
+                  });
+    for (std::size_t unknown = kFieldCount<T>; unknown < count; ++unknown) {
+      bytes(number() >> 4U);
+    }
     ++depth_left_;
   }
 
@@ -365,6 +395,7 @@ class ValueReader {
   std::string_view in_;
   std::size_t depth_left_;
   std::size_t memory_left_;
+  bool is_result_ = false;
 };
 
 }  // namespace quorate::detail

@@ -167,7 +167,7 @@ TestedMachine tested_machine(const Argument&... arguments) {
     tested.print_result = [](std::string_view bytes, std::string_view result) {
       std::string text;
       take_command<Machine>(bytes, [&]<class Command>(const Command&) {
-        text = print_value(ValueReader{result}.next<ResultOf<Machine, Command>>());
+        text = print_value(detail::ValueReader::result<ResultOf<Machine, Command>>(result));
       });
       return text;
     };

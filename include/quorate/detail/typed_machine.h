@@ -387,22 +387,34 @@ Response<T> decode_response(Outcome&& outcome) {
   if (outcome.done()) {
     try {
       return {{OutcomeStatus::kDone, outcome.position, {}, {}, outcome.leader, {}},
-              std::optional<T>{std::in_place, ValueReader{outcome.result}.next<T>()}};
+              std::optional<T>{std::in_place, ValueReader::result<T>(outcome.result)}};
     } catch (const DecodingError& error) {
-      outcome.detail = std::string{"its result cannot be decoded: "} + error.what();
+      // Without a value, the caller sees a failure. It must not conclude that a retry is safe.
+      outcome.status = OutcomeStatus::kUnknown;
+      outcome.detail =
+          std::string{"the request was executed, but its result can't be decoded: "} + error.what();
     }
   }
   return {std::move(outcome)};
 }
 
-// Returns the encoding of a value. A wait compares encodings, so that structs need no operator==.
+// Returns the encoding of a result. A wait compares encodings, so that structs need no operator==.
 template <class T>
 std::string encoding_of(const T& value) {
   std::string bytes;
   if constexpr (can_be_encoded<T>()) {
-    put_value(bytes, value);
+    put_value(bytes, value, nullptr, /*is_result=*/true);
   }
   return bytes;
+}
+// Returns an encoded result without the fields that T doesn't have.
+template <class T>
+std::string known_part_of(std::string_view result) {
+  try {
+    return encoding_of(ValueReader::result<T>(result));
+  } catch (const DecodingError&) {
+    return std::string{result};
+  }
 }
 
 // Returns the result of a query, which is a function, a pointer to a member, or a command.
@@ -473,7 +485,8 @@ class TypedMachine final : public TypedMachineBase {
     std::string result;
     Timers<Machine> timers{*this};
     take_command<Machine>(command, [&](auto decoded) {
-      put_value(result, call_apply(state_, std::move(decoded), timers));
+      put_value(result, call_apply(state_, std::move(decoded), timers), nullptr,
+                /*is_result=*/true);
     });
     return result;
   }

@@ -225,7 +225,7 @@ Bytes MemoryRegisters::typed_command(const Bytes& command) {
 }
 
 std::string MemoryRegisters::typed_result(std::string_view result) {
-  return detail::ValueReader{result}.next<std::string>();
+  return detail::ValueReader::result<std::string>(result);
 }
 
 Result<void> MemoryRegisters::apply(std::span<const Command> batch, std::string_view position,
