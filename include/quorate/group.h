@@ -44,6 +44,13 @@ struct MembershipTarget {
   std::vector<Member> learners;
 };
 
+// The changes to one member, for Group::update(). Fields that aren't set keep their values.
+struct MemberUpdate {
+  std::optional<std::string> address = {};
+  std::optional<std::string> data = {};
+  std::optional<std::int32_t> priority = {};
+};
+
 // A command in the log of a group, for Group::read_log().
 struct LoggedCommand {
   LogPosition position;
@@ -176,10 +183,13 @@ class QUORATE_API Group {
   // Removes a member. If it is the leader, it steps down when the change is committed. Do not stop
   // the member before the outcome is done, because the group may need it for a majority until then.
   Future<Outcome> remove(NodeId member, const RequestOptions& options = {}) const;
+  // Changes the address, data or priority of one member, and nothing else.
+  Future<Outcome> update(NodeId member, MemberUpdate changes,
+                         const RequestOptions& options = {}) const;
   // Replaces all members in one step, through a joint configuration (Raft dissertation 4.3). The
   // change does not wait until new members have caught up. The group cannot commit anything while a
-  // majority of the new voters is not running. GroupStatus::members has the current members with
-  // their addresses.
+  // majority of the new voters is not running. If `target` is based on GroupStatus::members, set
+  // RequestOptions::configuration_index, so that this call can't undo a concurrent change.
   Future<Outcome> change(MembershipTarget target, const RequestOptions& options = {}) const;
 
   // ---- Leadership, snapshots and status

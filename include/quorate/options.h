@@ -27,7 +27,7 @@ struct Member {
   NodeId id;
   std::string address;
   // Arbitrary data about the member, such as a zone or the address of its own RPC server. All
-  // members can read it in GroupStatus::members. Group::change() replaces it.
+  // members can read it in GroupStatus::members. Group::update() changes it.
   std::string data = {};
   // The group prefers a leader with a high priority: the leader transfers the leadership to a voter
   // with a higher priority as soon as this voter has applied the log. After the handover of a slow
@@ -112,6 +112,12 @@ struct RequestOptions {
   // StateMachine::version(). Afterwards, older programs cannot run the group any more. Typed
   // commands declare their version themselves (docs/library/upgrades.md).
   std::uint32_t min_version = 0;
+
+  // ---- Only for membership changes
+
+  // If this is not 0, the change is refused as Refusal::kConflict unless this is still the leader's
+  // GroupStatus::configuration_index, or the goal of the change already holds.
+  Index configuration_index = {};
 };
 
 // A request at the client port, for ClientPortOptions::authorize. It is valid only during this

@@ -27,7 +27,7 @@ Result<Configuration> with_learner(const Configuration& now, const Member& membe
     if (before != location) {
       return invalid(node_label(member.id) +
                      " is a member already, but with another address, data, priority or role; use "
-                     "change(), or remove it first");
+                     "update(), or remove it first");
     }
   }
   known->remove(member.id);
@@ -54,6 +54,27 @@ Result<Configuration> without_member(const Configuration& now, NodeId member) {
     return invalid(node_label(member) + " is the last voter; a group without one cannot go on");
   }
   return with_revised_members(target, [&](Members& members) { members.remove(member); });
+}
+
+Result<Configuration> with_update(const Configuration& now, NodeId member,
+                                  const MemberUpdate& changes) {
+  auto known = Members::decode(now.context);
+  QUORATE_RETURN_IF_ERROR(known);
+  Configuration target = now.final_form();
+  const Location* const old = known->find(member);
+  if (old == nullptr || !target.contains(member)) {
+    return invalid(node_label(member) + " is not a member");
+  }
+  auto located = locations_of({{member, changes.address.value_or(env::describe(old->address)),
+                                changes.data.value_or(old->data),
+                                changes.priority.value_or(old->priority), old->is_witness}});
+  QUORATE_RETURN_IF_ERROR(located);
+  Location location = located->all().front();
+  location.promote = old->promote;
+  known->remove(member);
+  QUORATE_RETURN_IF_ERROR(add_member(*known, std::move(location)));
+  target.context = known->encode();
+  return target;
 }
 
 Result<Configuration> with_members(const Configuration& now, const MembershipTarget& wanted) {

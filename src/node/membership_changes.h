@@ -15,6 +15,8 @@ namespace quorate {
 Result<Configuration> with_learner(const Configuration& now, const Member& member, bool promote);
 Result<Configuration> with_voter(const Configuration& now, NodeId learner);
 Result<Configuration> without_member(const Configuration& now, NodeId member);
+Result<Configuration> with_update(const Configuration& now, NodeId member,
+                                  const MemberUpdate& changes);
 Result<Configuration> with_members(const Configuration& now, const MembershipTarget& wanted);
 
 }  // namespace quorate
