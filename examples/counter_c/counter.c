@@ -149,6 +149,7 @@ int main(int count, char** words) {
   config.address = words[2];
   config.members = members;
   config.machine = &counter;
+  config.no_forwarding = 1; /* a follower refuses commands, and names the leader */
   uint64_t self = 0;
   for (int i = 3; i < count; ++i) {
     if (strcmp(words[i], "--new") == 0) {

@@ -190,6 +190,7 @@ func open(directory, address string, words []string) (node C.quorate_node, err e
 	machine.restore = (*[0]byte)(C.loadCounter)
 	machine.close = (*[0]byte)(C.closeCounter)
 	config.machine = machine
+	config.no_forwarding = 1 // a follower refuses commands, and names the leader
 	var failure C.quorate_error
 	if C.quorate_node_open(&config, &node, &failure) != C.QUORATE_OK {
 		err = errors.New(C.GoString(&failure.message[0]))

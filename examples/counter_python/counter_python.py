@@ -33,7 +33,7 @@ Machine = struct(version=c_uint32, size=c_uint32, context=c_void_p, open=c_void_
                  finish_snapshot=c_void_p, restore=c_void_p, persisted=c_void_p, flush=c_void_p, hash=c_void_p,
                  close=c_void_p, machine_version=c_uint32)
 Config = struct(version=c_uint32, size=c_uint32, directory=c_char_p, address=c_char_p, members=POINTER(Member),
-                member_count=c_size_t, start=c_uint32, lease_reads=c_uint32, forward=c_uint32, apply_threads=c_uint32,
+                member_count=c_size_t, start=c_uint32, lease_reads=c_uint32, no_forwarding=c_uint32, apply_threads=c_uint32,
                 machine=POINTER(Machine), id=c_uint64, listen=c_char_p, cluster=c_char_p, groups=c_void_p,
                 group_count=c_size_t, heartbeat_ms=c_uint64, election_timeout_ms=c_uint64, request_timeout_ms=c_uint64,
                 quiesce_after_ms=c_uint64, compare_every=c_uint64, snapshot_after_bytes=c_uint64, segment_bytes=c_uint32,
@@ -152,6 +152,7 @@ def main(directory, address, *words):
     config.member_count = len(addresses)
     config.start = START_NEW if "--new" in words else 0
     config.machine = ctypes.pointer(COUNTER)
+    config.no_forwarding = 1  # a follower refuses commands, and names the leader
     node = Handle()
     call(quorate.quorate_node_open, byref(config), byref(node))
     try:

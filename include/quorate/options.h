@@ -219,7 +219,7 @@ struct NodeOptions {
   // effect at most once. Forwarded commands keep their order (Group::propose).
   //
   // If false, a node that does not lead refuses commands, and Outcome::leader names the leader.
-  bool forward = false;
+  bool forward = true;
   // How often the members compare the hash() of their state machines:
   //
   //   unset   after the entries 1, 2, 4, 8 and so on, and then after every 1,024th entry, or less
@@ -285,7 +285,7 @@ struct NodeOptions {
 // `--new` stands for Start::kNewCluster, and `--join` for Start::kJoin with this id. `--from` sets
 // `initial_snapshot`. `--tls` and `--client-tls` use the files that
 // `quorate cert create NAME --dir FOLDER` has created. `--manage` sets
-// `client_port.manage_members`. The node forwards commands to the leader.
+// `client_port.manage_members`.
 QUORATE_API Result<NodeOptions> options_from_arguments(int count, const char* const* arguments);
 
 }  // namespace quorate

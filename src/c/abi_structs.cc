@@ -153,10 +153,10 @@ Result<NodeOptions> node_options(const quorate_node_config& config) {
     return node_field("lease_reads", std::to_string(config.lease_reads) + "; must be 0 or 1");
   }
   options.lease_reads = config.lease_reads == 1;
-  if (config.forward > 1) {
-    return node_field("forward", std::to_string(config.forward) + "; must be 0 or 1");
+  if (config.no_forwarding > 1) {
+    return node_field("no_forwarding", std::to_string(config.no_forwarding) + "; must be 0 or 1");
   }
-  options.forward = config.forward == 1;
+  options.forward = config.no_forwarding == 0;
   if (config.keep_slow_leader > 1) {
     return node_field("keep_slow_leader",
                       std::to_string(config.keep_slow_leader) + "; must be 0 or 1");

@@ -211,7 +211,7 @@ Result<NodeOptions> options_from_arguments(int count, const char* const* argumen
   if (words.size() < 4) {
     return usage;
   }
-  NodeOptions options{.directory = words[1], .address = words[2], .members = {}, .forward = true};
+  NodeOptions options{.directory = words[1], .address = words[2], .members = {}};
   for (std::size_t i = 3; i < words.size(); ++i) {
     if ((words[i] == "--new" && options.start == Start::kJoin) ||
         (words[i] == "--join" && options.start == Start::kNewCluster)) {

@@ -69,7 +69,6 @@ Simulation::Simulation(ClusterOptions options, TestedMachine tested, bool record
 
 NodeOptions Simulation::node_options() const {
   NodeOptions options;
-  options.forward = true;
   options.segment_bytes = 64U << 10U;
   options.snapshot_after_bytes = 1000;  // about twenty small commands
   if (options_.configure) {

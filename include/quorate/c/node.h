@@ -192,7 +192,7 @@ typedef struct quorate_node_config {
   // 1 enables QUORATE_READ_LEASE, which relies on the clocks of the members. With 0, such reads
   // work like QUORATE_READ_LINEARIZABLE.
   uint32_t lease_reads;
-  uint32_t forward;                // 1 forwards commands to the leader if another node leads
+  uint32_t no_forwarding;          // with 1, a follower refuses commands instead of forwarding them
   uint32_t apply_threads;          // how many groups can apply commands at a time; 0 stands for 1
   const quorate_machine* machine;  // copied
 
@@ -280,9 +280,9 @@ QUORATE_C_API void quorate_outcome_free(quorate_outcome* outcome);
 #define QUORATE_MAX_COMMAND_BYTES ((size_t)16 << 20)
 
 // Replicates a command of any size, also 0, and applies it. `*outcome` receives the result of the
-// state machine, and the caller frees it. `outcome` may be NULL. Only the leader accepts commands.
-// Another node forwards them if quorate_node_config::forward is set, and otherwise returns
-// QUORATE_NOT_LEADER and sets `error->leader`.
+// state machine, and the caller frees it. `outcome` may be NULL. A follower forwards the command to
+// the leader. With quorate_node_config::no_forwarding, it returns QUORATE_NOT_LEADER instead, and
+// sets `error->leader`.
 QUORATE_C_API quorate_status quorate_node_propose(quorate_node node, uint64_t group,
                                                   const void* bytes, size_t size,
                                                   quorate_outcome** outcome, quorate_error* error);

@@ -77,6 +77,7 @@ static quorate_node_config node_config_of(cluster* c, size_t i, uint32_t start) 
   config.member_count = c->size;
   config.start = start;
   config.machine = &c->machine;
+  config.no_forwarding = 1;
   config.segment_bytes = 1 << 20;
   return config;
 }
@@ -247,12 +248,12 @@ static void test_a_follower_says_who_leads(void) {
   close_nodes(&c);
 }
 
-static void test_a_follower_forwards_where_that_is_on(void) {
+static void test_a_follower_forwards_by_default(void) {
   cluster c;
   name_members(&c, "forwards", kMembers);
   for (size_t i = 0; i < kMembers; ++i) {
     quorate_node_config config = node_config_of(&c, i, QUORATE_START_NEW);
-    config.forward = 1;
+    config.no_forwarding = 0;
     config.compare_every = 1;
     CHECK(quorate_node_open(&config, &c.nodes[i], &error) == QUORATE_OK);
   }
@@ -490,7 +491,7 @@ static void test_wrong_options(void) {
   BROKEN(config.start = QUORATE_START_RESTART, QUORATE_NOT_FOUND, "wrong-1");
   BROKEN(config.lease_reads = 2, QUORATE_INVALID, "config.lease_reads: 2");
   BROKEN(config.keep_slow_leader = 2, QUORATE_INVALID, "config.keep_slow_leader: 2");
-  BROKEN(config.forward = 2, QUORATE_INVALID, "config.forward: 2");
+  BROKEN(config.no_forwarding = 2, QUORATE_INVALID, "config.no_forwarding: 2");
   BROKEN(config.apply_threads = 257, QUORATE_INVALID, "apply_threads: 257");
   BROKEN(config.heartbeat_ms = UINT64_MAX, QUORATE_INVALID, "config.heartbeat_ms");
   BROKEN(config.lease_reads = 1; config.quiesce_after_ms = 1000, QUORATE_INVALID, "lease_reads");
@@ -651,7 +652,7 @@ int main(void) {
   test_snapshots_and_restarts();
   test_members_come_and_go();
   test_a_follower_says_who_leads();
-  test_a_follower_forwards_where_that_is_on();
+  test_a_follower_forwards_by_default();
   test_each_async_proposal_is_answered_once();
   test_threads();
   test_a_machine_that_fails_ends_its_group_alone();

@@ -229,8 +229,7 @@ NodeOptions alone_in(const std::string& directory) {
           .address = addresses[0],
           .members = members,
           .start = Start::kNewCluster,
-          .request_timeout = 1min,
-          .forward = true};
+          .request_timeout = 1min};
 }
 
 void locks_expire() {
@@ -520,8 +519,7 @@ NodeOptions options_in(const std::string& directory) {
   return {.directory = directory,
           .address = addresses[0],
           .members = {{NodeId{1}, addresses[0]}},
-          .start = Start::kNewCluster,
-          .forward = true};
+          .start = Start::kNewCluster};
 }
 
 int deposit_one(const Replicated<Savings>& savings) {

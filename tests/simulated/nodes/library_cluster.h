@@ -121,7 +121,6 @@ class LibraryCluster {
     options.client_port.address = name + ":7001";
     options.members = {{NodeId{1}, "n1:7000"}, {NodeId{2}, "n2:7000"}, {NodeId{3}, "n3:7000"}};
     options.start = start;
-    options.forward = true;
     options.segment_bytes = 64U << 10U;
     const NodeId id{world.machine(name).index() + 1};
     options.on_event = [this, id](const NodeEvent& event) {
