@@ -22,7 +22,7 @@ struct Member {
 std::deque<raft::Message> network;
 
 // Passes one event to the core, and carries out its output until there is no more.
-void handle(Member& member, Instant now, const raft::Event& event) {
+void handle(Member& member, raft::Instant now, const raft::Event& event) {
   raft::Output& output = member.output;
   if (const Result<void> accepted = member.core.step(now, event, output); !accepted) {
     std::cerr << accepted.error().message << '\n';
@@ -50,7 +50,7 @@ void handle(Member& member, Instant now, const raft::Event& event) {
 int main() {
   const raft::Configuration group{.voters = {NodeId{1}, NodeId{2}, NodeId{3}}};
   std::vector<Member> members;
-  Instant now;  // the time of a monotonic clock; here a variable
+  raft::Instant now;  // the time of a monotonic clock; here a variable
   for (const NodeId id : group.voters) {
     members.push_back(
         {raft::Raft::create({.id = id}, raft::InitialState::new_group(group), now).value()});
@@ -71,5 +71,5 @@ int main() {
       handle(members[message.to.value() - 1], now, raft::Received{message});
     }
   }
-  std::cout << "all three members have applied abc after " << micros(now) / 1000 << " ms\n";
+  std::cout << "all three members have applied abc after " << raft::micros(now) / 1000 << " ms\n";
 }

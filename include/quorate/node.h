@@ -42,11 +42,13 @@ namespace quorate {
 
 class NodeImplementation;
 
-// The version and the layout of the headers that a program was compiled with.
+namespace detail {
+// The version and the layout of the headers that an application was compiled with.
 struct HeaderLayout {
   Version version;
   std::size_t options_size = 0;
 };
+}  // namespace detail
 
 // One sample of a metric. docs/library/slow.md explains the metrics.
 struct MetricValue {
@@ -80,7 +82,8 @@ class QUORATE_API Node {
   // Do not pass `layout`. It describes the headers with which the program was compiled. If the
   // library has another layout, this function returns an error before it reads `options`.
   static Result<Node> open(const NodeOptions& options, Machines machines,
-                           const HeaderLayout& layout = {kHeaderVersion, sizeof(NodeOptions)});
+                           const detail::HeaderLayout& layout = {kHeaderVersion,
+                                                                 sizeof(NodeOptions)});
 
   // UNSAFE. Makes this node the only member of each of its groups. This is for clusters that have
   // lost a majority of their members for good (docs/library/operate.md). Requires: the node is not

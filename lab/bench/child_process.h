@@ -19,8 +19,8 @@
 #include <vector>
 
 #include "base/result.h"
+#include "base/time.h"
 #include "env/posix/descriptor.h"
-#include "quorate/time.h"
 
 namespace quorate::bench {
 

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "base/result.h"
+#include "base/time.h"
 #include "lab/bench/figures.h"
-#include "quorate/time.h"
 
 namespace quorate::bench {
 

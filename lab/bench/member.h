@@ -30,10 +30,10 @@
 
 #include "base/identity.h"
 #include "base/result.h"
+#include "base/time.h"
 #include "env/posix/env.h"
 #include "lab/bench/child_process.h"
 #include "lab/bench/figures.h"
-#include "quorate/time.h"
 #include "runtime/common/members.h"
 #include "runtime/runtime.h"
 

@@ -12,10 +12,10 @@
 #include <optional>
 #include <stdexcept>
 
+#include "base/time.h"
 #include "lab/course/applied.h"
 #include "lab/course/command.h"
 #include "lab/course/task.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 
 namespace quorate::lab {

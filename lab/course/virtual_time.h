@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/time.h"
 #include "lab/course/cluster.h"
-#include "quorate/time.h"
 
 namespace quorate::lab {
 

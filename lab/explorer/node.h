@@ -7,12 +7,12 @@
 #include <vector>
 
 #include "base/fingerprint.h"
+#include "base/time.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
 #include "quorate/raft/message.h"
 #include "quorate/raft/output.h"
 #include "quorate/raft/raft.h"
-#include "quorate/time.h"
 #include "raft/using_raft.h"
 
 namespace quorate::sim {

@@ -34,9 +34,9 @@
 #include <variant>
 
 #include "base/result.h"
+#include "base/time.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/types.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 #include "raft/using_raft.h"
 

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/text.h"
-#include "quorate/time.h"
+#include "base/time.h"
 
 namespace quorate::playground {
 

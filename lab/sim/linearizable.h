@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "quorate/time.h"
+#include "base/time.h"
 
 namespace quorate::sim {
 

@@ -21,7 +21,7 @@
 #include <string>
 #include <vector>
 
-#include "quorate/time.h"
+#include "base/time.h"
 #include "server/grpc/message_limits.h"
 #include "server/store/store_limits.h"
 

@@ -12,7 +12,7 @@
 #include <unordered_set>
 #include <utility>
 
-#include "quorate/time.h"
+#include "base/time.h"
 #include "server/auth/json_web_tokens.h"
 #include "server/grpc/call.h"
 #include "server/grpc/status.h"

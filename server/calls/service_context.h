@@ -13,7 +13,7 @@
 #include <utility>
 #include <variant>
 
-#include "quorate/time.h"
+#include "base/time.h"
 #include "server/api/client_errors.h"
 #include "server/api/settings.h"
 #include "server/auth/credentials.h"

@@ -13,8 +13,8 @@
 
 #include "base/identity.h"
 #include "base/result.h"
+#include "base/time.h"
 #include "quorate/raft/status.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 #include "runtime/peers/peer_requests.h"
 #include "server/cluster/member_condition.h"

@@ -19,10 +19,10 @@
 #include <vector>
 
 #include "base/result.h"
+#include "base/time.h"
 #include "env/actor.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/status.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 #include "runtime/common/members.h"
 #include "runtime/peers/peer_requests.h"

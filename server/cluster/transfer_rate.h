@@ -14,8 +14,8 @@
 #include <optional>
 #include <span>
 
+#include "base/time.h"
 #include "quorate/raft/entry.h"
-#include "quorate/time.h"
 
 namespace quorate::server {
 

@@ -19,8 +19,8 @@
 #include <vector>
 
 #include "base/result.h"
+#include "base/time.h"
 #include "env/tls/credentials.h"
-#include "quorate/time.h"
 #include "server/api/settings.h"
 #include "server/auth/json_web_tokens.h"
 #include "server/http/options.h"

@@ -20,8 +20,8 @@
 #include <string_view>
 #include <vector>
 
+#include "base/time.h"
 #include "quorate/raft/bytes.h"
-#include "quorate/time.h"
 #include "server/grpc/async_reply.h"
 #include "server/grpc/method_table.h"
 #include "server/grpc/status.h"

@@ -21,7 +21,7 @@
 #include <map>
 #include <string>
 
-#include "quorate/time.h"
+#include "base/time.h"
 #include "server/grpc/async_reply.h"
 #include "server/grpc/port_usage.h"
 #include "server/http/options.h"

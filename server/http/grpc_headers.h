@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "quorate/time.h"
+#include "base/time.h"
 #include "server/grpc/call.h"
 #include "server/grpc/status.h"
 #include "server/http/headers.h"

@@ -22,7 +22,7 @@
 
 #include <nghttp2/nghttp2.h>
 
-#include "quorate/time.h"
+#include "base/time.h"
 #include "server/http/http2_stream.h"
 #include "server/http/nghttp2_helpers.h"
 #include "server/http/session.h"

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "quorate/time.h"
+#include "base/time.h"
 #include "server/grpc/cut_off.h"
 #include "server/grpc/status.h"
 

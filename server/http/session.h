@@ -10,8 +10,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/time.h"
 #include "env/timer_wheel.h"
-#include "quorate/time.h"
 #include "server/http/exchange.h"
 #include "server/http/options.h"
 #include "server/http/output_queue.h"

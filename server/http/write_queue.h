@@ -16,7 +16,7 @@
 #include <cstdint>
 #include <memory>
 
-#include "quorate/time.h"
+#include "base/time.h"
 #include "server/grpc/async_reply.h"
 #include "server/http/options.h"
 

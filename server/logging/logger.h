@@ -11,7 +11,7 @@
 #include <string_view>
 #include <variant>
 
-#include "quorate/time.h"
+#include "base/time.h"
 #include "quorate/types.h"
 
 namespace quorate::server {

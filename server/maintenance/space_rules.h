@@ -4,7 +4,7 @@
 
 #include <cstdint>
 
-#include "quorate/time.h"
+#include "base/time.h"
 #include "server/api/settings.h"
 
 namespace quorate::server {

@@ -6,8 +6,8 @@
 #include <chrono>
 #include <deque>
 
+#include "base/time.h"
 #include "quorate/raft/status.h"
-#include "quorate/time.h"
 #include "server/stats/server_stats.h"
 
 namespace quorate::server {

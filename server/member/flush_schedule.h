@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "quorate/time.h"
+#include "base/time.h"
 #include "quorate/types.h"
 
 namespace quorate::server {

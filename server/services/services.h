@@ -9,9 +9,9 @@
 #include <string_view>
 #include <utility>
 
+#include "base/time.h"
 #include "env/executor.h"
 #include "env/worker.h"
-#include "quorate/time.h"
 #include "server/auth/audit_log.h"
 #include "server/calls/call_checks.h"
 #include "server/calls/catch_up_wait.h"

@@ -6,8 +6,8 @@
 
 #include <map>
 
+#include "base/time.h"
 #include "quorate/raft/output.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 #include "server/proto/console.pb.h"
 

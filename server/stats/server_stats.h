@@ -12,10 +12,10 @@
 #include <vector>
 
 #include "base/histogram.h"
+#include "base/time.h"
 #include "env/env.h"
 #include "env/mutex.h"
 #include "env/tls/expiry.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 #include "runtime/common/runtime_observer.h"
 #include "server/grpc/router.h"

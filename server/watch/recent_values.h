@@ -11,7 +11,7 @@
 #include <optional>
 #include <span>
 
-#include "quorate/time.h"
+#include "base/time.h"
 #include "server/api/settings.h"
 #include "server/store/key_value.h"
 

@@ -27,7 +27,7 @@
 #include <utility>
 #include <variant>
 
-#include "quorate/time.h"
+#include "base/time.h"
 #include "server/grpc/message_memory.h"
 #include "server/store/watch_history.h"
 #include "server/watch/watch_table.h"

@@ -8,8 +8,8 @@
 #include <cstring>
 #include <string_view>
 
+#include "base/time.h"
 #include "quorate/raft/bytes.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 
 namespace quorate {

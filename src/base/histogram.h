@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "quorate/time.h"
+#include "base/time.h"
 
 namespace quorate {
 

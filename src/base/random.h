@@ -8,7 +8,7 @@
 #include <cstdint>
 
 #include "base/assert.h"
-#include "quorate/time.h"
+#include "base/time.h"
 
 namespace quorate {
 

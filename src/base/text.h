@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "quorate/time.h"
+#include "base/time.h"
 #include "quorate/types.h"
 
 namespace quorate {

@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "base/text.h"
-#include "quorate/time.h"
+#include "base/time.h"
 
 namespace quorate {
 

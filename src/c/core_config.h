@@ -1,10 +1,10 @@
 // Converts the configuration of the C ABI to the setup of a core.
 #pragma once
 
+#include "base/time.h"
 #include "c/abi_helpers.h"
 #include "c/memory_storage.h"
 #include "quorate/c.h"
-#include "quorate/time.h"
 #include "raft/test_options.h"
 
 namespace quorate::abi {

@@ -11,9 +11,9 @@
 #include <memory>
 
 #include "base/result.h"
+#include "base/time.h"
 #include "env/address.h"
 #include "env/stream.h"
-#include "quorate/time.h"
 
 namespace quorate::env {
 

@@ -7,9 +7,9 @@
 #include <string>
 #include <utility>
 
+#include "base/time.h"
 #include "env/actor.h"
 #include "env/files.h"
-#include "quorate/time.h"
 
 namespace quorate::env {
 

@@ -11,7 +11,7 @@
 #include <functional>
 #include <utility>
 
-#include "quorate/time.h"
+#include "base/time.h"
 
 namespace quorate::env {
 

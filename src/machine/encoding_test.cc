@@ -13,7 +13,7 @@
 #include <variant>
 #include <vector>
 
-#include "quorate/time.h"
+#include "base/time.h"
 #include "quorate/types.h"
 
 namespace quorate::detail {

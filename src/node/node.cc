@@ -42,7 +42,8 @@ void close_elsewhere(const std::shared_ptr<NodeImplementation>& node) {
 
 }  // namespace
 
-Result<Node> Node::open(const NodeOptions& options, Machines machines, const HeaderLayout& layout) {
+Result<Node> Node::open(const NodeOptions& options, Machines machines,
+                        const detail::HeaderLayout& layout) {
   if (layout.version.major != kHeaderVersion.major ||
       layout.version.minor != kHeaderVersion.minor) {
     return invalid("this program was compiled with the headers of Quorate " +

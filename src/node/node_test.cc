@@ -344,11 +344,12 @@ TEST_F(ApiTest, TheErrorNamesADirectoryInUse) {
 }
 
 TEST_F(ApiTest, AProgramWithHeadersOfAnotherVersionIsRefused) {
-  const auto opened = Node::open({}, {}, HeaderLayout{{.major = 0, .minor = 99, .patch = 0}, 8});
+  const auto opened =
+      Node::open({}, {}, detail::HeaderLayout{{.major = 0, .minor = 99, .patch = 0}, 8});
   ASSERT_FALSE(opened.has_value());
   EXPECT_THAT(opened.error().message, HasSubstr("0.99.0"));
   EXPECT_THAT(opened.error().message, HasSubstr(describe(library_version())));
-  const auto by_other_flags = Node::open({}, {}, HeaderLayout{kHeaderVersion, 8});
+  const auto by_other_flags = Node::open({}, {}, detail::HeaderLayout{kHeaderVersion, 8});
   ASSERT_FALSE(by_other_flags.has_value());
   EXPECT_THAT(by_other_flags.error().message, HasSubstr("NodeOptions takes 8 bytes"));
 }

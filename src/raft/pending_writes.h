@@ -13,9 +13,9 @@
 
 #include "base/fingerprint.h"
 #include "base/ring.h"
+#include "base/time.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/output.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 #include "raft/log.h"
 

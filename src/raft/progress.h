@@ -17,8 +17,8 @@
 #include "base/assert.h"
 #include "base/fingerprint.h"
 #include "base/ring.h"
+#include "base/time.h"
 #include "quorate/raft/status.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 #include "raft/group_share.h"
 

@@ -10,9 +10,9 @@
 #include <cstdint>
 #include <vector>
 
+#include "base/time.h"
 #include "quorate/raft/message.h"
 #include "quorate/raft/output.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 
 namespace quorate::raft {

@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
+#include "base/time.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
 #include "quorate/raft/message.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 
 namespace quorate::raft {

@@ -20,8 +20,8 @@
 
 #include "base/result.h"
 #include "base/spare_references.h"
+#include "base/time.h"
 #include "quorate/raft/bytes.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 
 namespace quorate::wire {

@@ -24,8 +24,8 @@
 #include <variant>
 #include <vector>
 
+#include "base/time.h"
 #include "quorate/raft/bytes.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 #include "wire/writer.h"
 

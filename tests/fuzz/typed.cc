@@ -4,9 +4,9 @@
 #include <set>
 #include <vector>
 
+#include "base/time.h"
 #include "harness.h"
 #include "quorate/detail/encoding.h"
-#include "quorate/time.h"
 
 using namespace quorate;
 

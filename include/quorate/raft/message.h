@@ -15,10 +15,10 @@
 
 #include "quorate/export.h"
 #include "quorate/raft/bytes.h"
+#include "quorate/raft/clock.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
 #include "quorate/raft/types.h"
-#include "quorate/time.h"
 
 namespace quorate::raft {
 

@@ -5,10 +5,10 @@
 #include <vector>
 
 #include "quorate/export.h"
+#include "quorate/raft/clock.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
 #include "quorate/result.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 
 namespace quorate::raft {

@@ -12,11 +12,11 @@
 
 #include "quorate/export.h"
 #include "quorate/outcome.h"
+#include "quorate/raft/clock.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
 #include "quorate/raft/message.h"
 #include "quorate/raft/types.h"
-#include "quorate/time.h"
 
 namespace quorate::raft {
 

@@ -31,12 +31,12 @@
 #include <string>
 
 #include "quorate/export.h"
+#include "quorate/raft/clock.h"
 #include "quorate/raft/event.h"
 #include "quorate/raft/options.h"
 #include "quorate/raft/output.h"
 #include "quorate/raft/status.h"
 #include "quorate/result.h"
-#include "quorate/time.h"
 
 namespace quorate {
 class Fingerprint;  // internal

@@ -8,10 +8,10 @@
 
 #include "quorate/event.h"
 #include "quorate/export.h"
+#include "quorate/raft/clock.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
 #include "quorate/raft/message.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 
 namespace quorate::raft {

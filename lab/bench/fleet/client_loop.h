@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "base/result.h"
+#include "base/time.h"
 #include "env/posix/descriptor.h"
 #include "env/tls/credentials.h"
-#include "quorate/time.h"
 #include "server/tools/grpc_client/grpc_session.h"
 
 namespace quorate::bench {

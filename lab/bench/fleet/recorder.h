@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "base/time.h"
 #include "env/mutex.h"
-#include "quorate/time.h"
 
 namespace quorate::bench {
 

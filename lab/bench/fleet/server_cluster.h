@@ -12,11 +12,11 @@
 #include <vector>
 
 #include "base/result.h"
+#include "base/time.h"
 #include "env/mutex.h"
 #include "lab/bench/bench.h"
 #include "lab/bench/fleet/client_loop.h"
 #include "lab/bench/local_cluster.h"
-#include "quorate/time.h"
 #include "server/proto/maintenance.pb.h"
 
 namespace quorate::bench {

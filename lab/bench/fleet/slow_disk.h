@@ -13,10 +13,10 @@
 #include <vector>
 
 #include "base/result.h"
+#include "base/time.h"
 #include "env/posix/descriptor.h"
 #include "lab/bench/bench.h"
 #include "lab/bench/fleet/shared_read_delay.h"
-#include "quorate/time.h"
 
 namespace quorate::bench {
 

@@ -14,7 +14,7 @@
 #include <utility>
 
 #include "base/random.h"
-#include "quorate/time.h"
+#include "base/time.h"
 #include "server/grpc/status.h"
 
 namespace quorate::storesim {

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
+#include "base/time.h"
 #include "env/sim/delays.h"
 #include "env/sim/faults.h"
-#include "quorate/time.h"
 #include "raft/trace.h"
 #include "raft/using_raft.h"
 

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "quorate/time.h"
+#include "base/time.h"
 
 namespace quorate::storesim {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "quorate/time.h"
+#include "base/time.h"
 
 namespace quorate::backup {
 namespace {

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "quorate/time.h"
+#include "base/time.h"
 #include "server/flags/flag_parser.h"
 
 namespace quorate::ctl {

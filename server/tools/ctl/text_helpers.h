@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "quorate/time.h"
+#include "base/time.h"
 
 namespace quorate::ctl {
 

@@ -10,8 +10,8 @@
 #include <optional>
 #include <string>
 
+#include "base/time.h"
 #include "env/mutex.h"
-#include "quorate/time.h"
 #include "server/grpc/status.h"
 
 namespace quorate::client {

@@ -13,9 +13,9 @@
 #include <string_view>
 #include <vector>
 
+#include "base/time.h"
 #include "env/actor.h"
 #include "env/timer_wheel.h"
-#include "quorate/time.h"
 #include "server/http/session.h"
 #include "server/tools/grpc_client/grpc_session.h"
 

@@ -14,7 +14,7 @@
 
 #include <nghttp2/nghttp2.h>
 
-#include "quorate/time.h"
+#include "base/time.h"
 #include "server/grpc/status.h"
 #include "server/http/grpc_frame.h"
 #include "server/http/headers.h"

@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "base/result.h"
+#include "base/time.h"
 #include "env/address.h"
 #include "env/posix/descriptor.h"
-#include "quorate/time.h"
 
 namespace quorate::env {
 

@@ -35,10 +35,10 @@
 #include <thread>
 #include <vector>
 
+#include "base/time.h"
 #include "env/actor.h"
 #include "env/mutex.h"
 #include "env/posix/reactor.h"
-#include "quorate/time.h"
 
 namespace quorate::env {
 

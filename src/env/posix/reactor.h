@@ -15,9 +15,9 @@
 #include <span>
 #include <vector>
 
+#include "base/time.h"
 #include "env/posix/descriptor.h"
 #include "env/posix/dns_lookup.h"
-#include "quorate/time.h"
 
 namespace quorate::env {
 

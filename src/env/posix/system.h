@@ -6,7 +6,7 @@
 #include <string>
 #include <thread>
 
-#include "quorate/time.h"
+#include "base/time.h"
 
 namespace quorate::env {
 

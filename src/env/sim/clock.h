@@ -5,7 +5,7 @@
 #include <cstdint>
 
 #include "base/assert.h"
-#include "quorate/time.h"
+#include "base/time.h"
 
 namespace quorate::simenv {
 

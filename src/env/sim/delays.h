@@ -5,8 +5,8 @@
 #include <algorithm>
 
 #include "base/random.h"
+#include "base/time.h"
 #include "env/sim/world.h"
-#include "quorate/time.h"
 
 namespace quorate::simenv {
 

@@ -32,11 +32,11 @@
 #include "base/fingerprint.h"
 #include "base/random.h"
 #include "base/result.h"
+#include "base/time.h"
 #include "env/files.h"
 #include "env/sim/crash_survival.h"
 #include "env/sim/directory_tree.h"
 #include "env/sim/latency.h"
-#include "quorate/time.h"
 
 namespace quorate::simenv {
 

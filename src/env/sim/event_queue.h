@@ -10,8 +10,8 @@
 
 #include "base/fingerprint.h"
 #include "base/random.h"
+#include "base/time.h"
 #include "env/sim/fiber.h"
-#include "quorate/time.h"
 
 namespace quorate::simenv {
 

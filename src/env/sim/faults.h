@@ -16,8 +16,8 @@
 #include <vector>
 
 #include "base/random.h"
+#include "base/time.h"
 #include "env/sim/world.h"
-#include "quorate/time.h"
 
 namespace quorate::simenv {
 

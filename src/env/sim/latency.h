@@ -4,7 +4,7 @@
 #include <cstdint>
 
 #include "base/random.h"
-#include "quorate/time.h"
+#include "base/time.h"
 
 namespace quorate::simenv {
 

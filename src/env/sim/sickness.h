@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "quorate/time.h"
+#include "base/time.h"
 
 namespace quorate::simenv {
 

@@ -10,11 +10,11 @@
 #include <string>
 #include <vector>
 
+#include "base/time.h"
 #include "env/actor.h"
 #include "env/notification.h"
 #include "env/sim/event_queue.h"
 #include "env/sim/fiber.h"
-#include "quorate/time.h"
 
 namespace quorate::simenv {
 

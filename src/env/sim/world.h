@@ -21,10 +21,10 @@
 #include <vector>
 
 #include "base/random.h"
+#include "base/time.h"
 #include "env/sim/event_queue.h"
 #include "env/sim/machine.h"
 #include "env/sim/network.h"
-#include "quorate/time.h"
 
 namespace quorate::simenv {
 

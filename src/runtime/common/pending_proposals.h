@@ -17,8 +17,8 @@
 #include <vector>
 
 #include "base/ring.h"
+#include "base/time.h"
 #include "quorate/raft/entry.h"
-#include "quorate/time.h"
 #include "runtime/common/command_batch.h"
 
 namespace quorate {

@@ -8,11 +8,11 @@
 #include <string>
 #include <utility>
 
+#include "base/time.h"
 #include "quorate/outcome.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
 #include "quorate/state_machine.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 #include "raft/using_raft.h"
 

@@ -8,8 +8,8 @@
 #include <variant>
 #include <vector>
 
+#include "base/time.h"
 #include "quorate/event.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 
 namespace quorate {

@@ -13,10 +13,10 @@
 
 #include "base/identity.h"
 #include "base/result.h"
+#include "base/time.h"
 #include "env/env.h"
 #include "quorate/raft/bytes.h"
 #include "quorate/raft/configuration.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 #include "raft/using_raft.h"
 

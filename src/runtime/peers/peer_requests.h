@@ -27,9 +27,9 @@
 #include <string_view>
 #include <utility>
 
+#include "base/time.h"
 #include "quorate/outcome.h"
 #include "quorate/raft/bytes.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 #include "runtime/common/request_outcome.h"
 #include "wire/decoder.h"

@@ -3,8 +3,8 @@
 
 #include <string>
 
+#include "base/time.h"
 #include "quorate/raft/bytes.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 #include "runtime/common/members.h"
 #include "runtime/common/runtime_observer.h"

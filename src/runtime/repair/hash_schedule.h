@@ -5,7 +5,7 @@
 #include <bit>
 #include <cstdint>
 
-#include "quorate/time.h"
+#include "base/time.h"
 #include "quorate/types.h"
 
 namespace quorate {

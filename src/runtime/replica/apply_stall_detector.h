@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "quorate/time.h"
+#include "base/time.h"
 #include "quorate/types.h"
 
 namespace quorate {

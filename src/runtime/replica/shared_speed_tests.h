@@ -11,8 +11,8 @@
 #include <tuple>
 #include <vector>
 
+#include "base/time.h"
 #include "quorate/raft/configuration.h"
-#include "quorate/time.h"
 #include "quorate/types.h"
 
 namespace quorate {
