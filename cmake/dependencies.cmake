@@ -29,8 +29,16 @@ if(QUORATE_TOOLS AND QUORATE_SERVER)
   quorate_find_library(zstd zstd.h)
   find_library(QUORATE_JEMALLOC_LIBRARY jemalloc)  # optional
 
-  find_package(RocksDB REQUIRED)
-  set(QUORATE_ROCKSDB $<IF:$<TARGET_EXISTS:RocksDB::rocksdb-shared>,RocksDB::rocksdb-shared,RocksDB::rocksdb>)
+  # Arch has no CMake package for RocksDB, and Fedora's requires headers that the shared library doesn't need.
+  find_package(RocksDB QUIET)
+  if(NOT RocksDB_FOUND)
+    quorate_find_library(rocksdb rocksdb/db.h)
+    set(QUORATE_ROCKSDB quorate_rocksdb)
+  elseif(TARGET RocksDB::rocksdb-shared)
+    set(QUORATE_ROCKSDB RocksDB::rocksdb-shared)
+  else()
+    set(QUORATE_ROCKSDB RocksDB::rocksdb)
+  endif()
 
   # Only Protobuf's own package knows which parts of Abseil it needs. Debian 12 does not have this package.
   find_package(Protobuf CONFIG QUIET)

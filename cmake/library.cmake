@@ -146,7 +146,13 @@ function(quorate_examples)
     target_include_directories(quorate_asio INTERFACE "${QUORATE_ASIO_INCLUDE}")
   endif()
   set(needs_sqlite SQLite::SQLite3)
+  if(TARGET SQLite3::SQLite3)  # the name since CMake 4.3
+    set(needs_sqlite SQLite3::SQLite3)
+  endif()
   set(needs_shards RocksDB::rocksdb-shared)
+  if(TARGET quorate_rocksdb)
+    set(needs_shards quorate_rocksdb)
+  endif()
   set(needs_redirect quorate_asio)
 
   add_custom_target(examples)

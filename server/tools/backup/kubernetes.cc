@@ -26,7 +26,9 @@ bool contains(std::string_view text, std::string_view part) { return text.find(p
 // Returns the nested messages or strings that have this number in a protobuf message.
 std::vector<std::string> fields_of(std::string_view message, int number) {
   google::protobuf::UnknownFieldSet fields;
-  fields.ParseFromArray(message.data(), static_cast<int>(message.size()));
+  if (!fields.ParseFromArray(message.data(), static_cast<int>(message.size()))) {
+    return {};
+  }
   std::vector<std::string> found;
   for (int i = 0; i < fields.field_count(); ++i) {
     const google::protobuf::UnknownField& field = fields.field(i);
@@ -45,7 +47,9 @@ std::string field_of(std::string_view message, int number) {
 
 bool is_true(std::string_view message, int number) {
   google::protobuf::UnknownFieldSet fields;
-  fields.ParseFromArray(message.data(), static_cast<int>(message.size()));
+  if (!fields.ParseFromArray(message.data(), static_cast<int>(message.size()))) {
+    return false;
+  }
   for (int i = 0; i < fields.field_count(); ++i) {
     const google::protobuf::UnknownField& field = fields.field(i);
     if (field.number() == number && field.type() == google::protobuf::UnknownField::TYPE_VARINT) {

@@ -75,9 +75,12 @@ Owned<X509> begin_certificate(const std::string& common_name, int days, EVP_PKEY
   BN_free(number);
   X509_gmtime_adj(X509_getm_notBefore(made.get()), -kClockTolerance);
   X509_gmtime_adj(X509_getm_notAfter(made.get()), days * kSecondsPerDay);
-  X509_NAME_add_entry_by_txt(X509_get_subject_name(made.get()), "CN", MBSTRING_UTF8,
+  X509_NAME* const subject = X509_NAME_new();
+  X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8,
                              reinterpret_cast<const unsigned char*>(common_name.c_str()), -1, -1,
                              0);
+  X509_set_subject_name(made.get(), subject);
+  X509_NAME_free(subject);
   X509_set_pubkey(made.get(), key);
   return made;
 }
