@@ -119,6 +119,46 @@ TEST_F(RemoteClientTest, ACommandOfANewerProgramDoesNotReachTheLog) {
   EXPECT_EQ(*client.propose(DepositWithNote{3}).get(), 3);
 }
 
+// Two versions of a state machine. In the second one, the result has another field.
+template <class Report>
+struct Meter {
+  struct Set {
+    int level = 0;
+    int noise = 0;
+  };
+  struct Get {};
+  using Commands = quorate::Commands<Set, Get>;
+  Report apply(Set set) {
+    last = set;
+    return apply(Get{});
+  }
+  [[nodiscard]] Report apply(Get /*query*/) const { return Report::of(last.level, last.noise); }
+  Set last;
+};
+struct OldReport {
+  static OldReport of(int level, int /*noise*/) { return {level}; }
+  int level = 0;
+};
+struct NewReport {
+  static NewReport of(int level, int noise) { return {level, noise}; }
+  int level = 0;
+  int noise = 0;
+};
+
+TEST_F(RemoteClientTest, AnOldClientNeitherFailsNorWakesUpBecauseOfANewFieldInAResult) {
+  members_ = {new_member(1)};
+  client_ports_ = {"127.0.0.1:" + std::to_string(free_port())};
+  const auto meter = quorate::open<Meter<NewReport>>(account_options(0)).value();
+  using Old = Meter<OldReport>;
+  const Client<Old> client{client_ports_, kPatient};
+  EXPECT_EQ(client.propose(Old::Set{1, 5}).get()->level, 1);
+  auto changed = client.wait_for_change(Old::Get{}, OldReport{1});
+  for (const auto& set : {Old::Set{1, 6}, Old::Set{1, 7}, Old::Set{2, 7}}) {
+    ASSERT_TRUE(client.propose(set).get());
+  }
+  EXPECT_EQ(changed.get()->level, 2);
+}
+
 TEST_F(RemoteClientTest, ACallEndsAtItsDeadlineOrWhenItIsCancelled) {
   const Client<Account> client{{"127.0.0.1:" + std::to_string(free_port())}, kPatient};
   const Outcome late = client.propose(Deposit{1}, {.timeout = 10ms}).get().outcome;

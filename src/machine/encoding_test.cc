@@ -16,6 +16,8 @@
 #include "base/time.h"
 #include "quorate/types.h"
 
+#include "quorate/typed.h"
+
 namespace quorate::detail {
 namespace {
 
@@ -202,6 +204,38 @@ TEST(TypedEncoding, TheDepthOfNestedStructsIsLimited) {
     tree = Tree{std::vector{tree}};
   }
   EXPECT_THAT(error_of<Tree>(encoded(tree)).what(), HasSubstr("nested too deeply"));
+}
+
+struct OldJob {
+  int id = 0;
+};
+struct NewJob {
+  int id = 0;
+  std::vector<std::string> tags;
+};
+struct ReorderedJob {
+  std::string owner;
+  int id = 0;
+};
+
+TEST(ResultEncoding, AnOldClientSkipsNewTrailingFieldsAtAnyDepth) {
+  const NewJob job{7, {std::string(200, 'x')}};
+  const auto old = ValueReader::result<std::pair<std::vector<OldJob>, int>>(
+      encoding_of(std::pair{std::vector{job, NewJob{8, {}}, job}, 9}));
+  ASSERT_EQ(old.first.size(), 3U);
+  EXPECT_EQ(std::tuple(old.first[1].id, old.first[2].id, old.second), std::tuple(8, 7, 9));
+  EXPECT_EQ(ValueReader::result<NewJob>(encoding_of(OldJob{7})).id, 7);
+  EXPECT_THAT(error_of<OldJob>(encoded(job)).what(), HasSubstr("has 2 fields")) << "in a command";
+}
+
+TEST(ResultEncoding, AResultThatCannotBeDecodedDoesNotLookLikeARefusal) {
+  Outcome done;
+  done.status = OutcomeStatus::kDone;
+  done.result = encoding_of(ReorderedJob{"ann", 7});
+  const Response<OldJob> response = decode_response<OldJob>(std::move(done));
+  EXPECT_FALSE(response);
+  EXPECT_EQ(response.outcome.status, OutcomeStatus::kUnknown);
+  EXPECT_THAT(response.outcome.detail, HasSubstr("was executed"));
 }
 
 }  // namespace

@@ -70,7 +70,9 @@ struct Counter {
 
 #if defined(MUTABLE_COMMAND)  // has no apply() for one of its Commands
   std::int64_t apply(Add& add) { return total += add.amount; }
-#elif defined(POINTER_RESULT)  // a pointer cannot be stored
+#elif defined(QUERY_WITH_TIME)  // a query has no timestamp
+  std::int64_t apply(Add, quorate::Timestamp) const { return total; }
+#elif defined(POINTER_RESULT)   // a pointer cannot be stored
   const char* apply(const Add&) { return "done"; }
 #else
   std::int64_t apply(const Add& add) { return total += add.amount; }
