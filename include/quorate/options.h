@@ -215,7 +215,7 @@ struct NodeOptions {
   // If true, a node that does not lead forwards commands to the leader. It answers the client when
   // its own state machine has applied the command. If no leader is known, commands and linearizable
   // reads wait, but not longer than `request_timeout`. If the connection to the leader breaks, the
-  // status of a forwarded command is unknown: this node does not send it again, so that it takes
+  // outcome of a forwarded command is unknown: this node does not send it again, so that it takes
   // effect at most once. Forwarded commands keep their order (Group::propose).
   //
   // If false, a node that does not lead refuses commands, and Outcome::leader names the leader.

@@ -5,7 +5,7 @@
 // own at the same log positions. This reads nothing from the disk, and writes nothing to the log.
 //
 //     finding                                       action
-//     a majority agrees on another digest           this member has diverged from the majority, and
+//     a majority agrees on another digest           this member is outvoted, and
 //     replaces its store the voters differ so that no majority agrees  the leader raises the alarm
 //     CORRUPT voters differ, and silent ones would decide   the store is disputed
 //     (store_condition.h) damage, and another store is intact           this member replaces its

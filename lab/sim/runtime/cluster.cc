@@ -270,9 +270,8 @@ class Run {
       send_in_session(client, place, operation);
       return;
     }
-    world_.after(timeout_, [this, client, place] {
-      answered(client, place, quorate::OutcomeStatus::kUnknown, {});
-    });
+    world_.after(timeout_,
+                 [this, client, place] { answered(client, place, OutcomeStatus::kUnknown, {}); });
     open_requests_[place] = {asked.value() - 1, machine(asked.value() - 1).life()};
     send(*node, client, place, operation);
   }
@@ -295,8 +294,8 @@ class Run {
     propose_to(setup_, node, Registers::command(operation.act, operation.key, operation.argument),
                route_, [this, client, place](const Outcome& outcome) {
                  // A rejected command has a position in the log, but no effect.
-                 const bool rejected = outcome.status == quorate::OutcomeStatus::kRefused &&
-                                       outcome.position != LogPosition{};
+                 const bool rejected =
+                     outcome.status == OutcomeStatus::kRefused && outcome.position != LogPosition{};
                  count("rejected command", rejected ? 1 : 0);
                  open_requests_.erase(place);
                  answered(client, place, outcome.status, outcome.result);
@@ -307,8 +306,7 @@ class Run {
     const Bytes command = Registers::command(operation.act, operation.key, operation.argument);
     session_clients_[client].run(
         std::string{command.text()}, [this, client, place](std::optional<std::string> result) {
-          const auto status =
-              result ? quorate::OutcomeStatus::kDone : quorate::OutcomeStatus::kUnknown;
+          const auto status = result ? OutcomeStatus::kDone : OutcomeStatus::kUnknown;
           answered(client, place, status, std::move(result).value_or(std::string{}));
         });
   }
@@ -317,7 +315,7 @@ class Run {
     if (Runtime* node = this->node(random_.below(setup_.nodes))) {
       node->propose(kGroup, bytes, route_,
                     [answered = std::move(answered)](const Outcome& outcome) {
-                      if (outcome.status == quorate::OutcomeStatus::kDone) {
+                      if (outcome.status == OutcomeStatus::kDone) {
                         answered(outcome.result);
                       }
                     });
@@ -325,8 +323,7 @@ class Run {
   }
 
   // Records an answer. Ignores it if the client has already given up.
-  void answered(std::size_t client, std::size_t place, quorate::OutcomeStatus status,
-                std::string result) {
+  void answered(std::size_t client, std::size_t place, OutcomeStatus status, std::string result) {
     if (clients_[client].waits_for != place) {
       return;
     }
@@ -334,7 +331,7 @@ class Run {
     --waiting_;
     sim::Operation& operation = history_[place];
     switch (status) {
-      case quorate::OutcomeStatus::kDone:
+      case OutcomeStatus::kDone:
         if (operation.act != sim::Act::kGet &&
             operation.argument.starts_with(Registers::kRejected)) {
           report_.note("a rejected command was reported as done");
@@ -343,12 +340,12 @@ class Run {
         operation.back = world_.now();
         operation.result = std::move(result);
         break;
-      case quorate::OutcomeStatus::kRefused:
+      case OutcomeStatus::kRefused:
         count("refused request", 1);
         --report_.begun;
         is_checked_[place] = false;  // the operation had no effect
         break;
-      case quorate::OutcomeStatus::kUnknown:
+      case OutcomeStatus::kUnknown:
         count("unknown outcome", 1);
         is_checked_[place] = operation.act != sim::Act::kGet;
         break;
@@ -468,7 +465,7 @@ class Run {
       propose_to(setup_, node, last_write(), RequestRoute::kThisMember,
                  [write, &node](const Outcome& outcome) {
                    write->proposed.erase(&node);
-                   write->done |= outcome.status == quorate::OutcomeStatus::kDone;
+                   write->done |= outcome.status == OutcomeStatus::kDone;
                  });
     });
   }

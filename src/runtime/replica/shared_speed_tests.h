@@ -1,6 +1,6 @@
 // SharedSpeedTests: lets the groups of a node share their speed tests (raft/slow_leader.h).
 //
-// A sick node delays all groups that it leads, and each of them requests speed tests. A test
+// A slow node delays all groups that it leads, and each of them requests speed tests. A test
 // measures nodes, so its result holds for all groups with the same voters. The node therefore sends
 // only one of their requests at a time, and passes the result to all of them.
 #pragma once
