@@ -78,7 +78,7 @@ static int load_counter(void* machine, const char* folder, const void* position,
   return read != 1;
 }
 
-static uint64_t hash_counter(void* machine) { return (uint64_t) * (int64_t*)machine; }
+static uint64_t hash_counter(void* machine) { return (uint64_t)*(int64_t*)machine; }
 
 static const quorate_machine counter = {.version = QUORATE_ABI_VERSION,
                                         .size = sizeof(quorate_machine),

@@ -47,8 +47,8 @@ template <class... Arguments>
 class Callback : public std::function<void(Arguments...)> {
  public:
   template <class Function>
-  requires(!std::same_as<Function, Callback> && std::invocable<Function&, Arguments...>)
-      Callback(Function function)  // NOLINT(google-explicit-constructor)
+    requires(!std::same_as<Function, Callback> && std::invocable<Function&, Arguments...>)
+  Callback(Function function)  // NOLINT(google-explicit-constructor)
       : std::function<void(Arguments...)>(copyable(std::move(function))) {}
 
  private:

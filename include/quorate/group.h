@@ -80,7 +80,7 @@ struct QueryCall<Answer (Function::*)(const Machine&) noexcept>
 template <class Function>
 struct QueryTraits {};
 template <class Function>
-requires requires { &Function::operator(); }
+  requires requires { &Function::operator(); }
 struct QueryTraits<Function> : QueryCall<decltype(&Function::operator())> {};
 
 // Returns the outcome for a query that has thrown, or that expects another type of state machine.
@@ -150,7 +150,7 @@ class QUORATE_API Group {
   // machine:
   //     group.read([](const Counter& counter) { return counter.total(); })
   template <class Request>
-  requires std::is_class_v<Request>
+    requires std::is_class_v<Request>
   auto read(Request query, ReadKind kind = ReadKind::kLinearizable,
             const RequestOptions& options = {}) const;
   // Waits for a state: calls `check` as a linearizable read, and again whenever this node has
@@ -232,7 +232,7 @@ class QUORATE_API Group {
 };
 
 template <class Request>
-requires std::is_class_v<Request>
+  requires std::is_class_v<Request>
 auto Group::read(Request query, ReadKind kind, const RequestOptions& options) const {
   constexpr bool kNamesMachine = requires { typename detail::QueryTraits<Request>::MachineType; };
   static_assert(kNamesMachine,

@@ -68,7 +68,7 @@ struct Outcome {
   }
   // Returns whether the state machine has rejected the command for this reason (see Rejected).
   template <class Enum>
-  requires std::is_enum_v<Enum>
+    requires std::is_enum_v<Enum>
   [[nodiscard]] bool rejected_as(Enum expected) const {
     return reason == static_cast<int>(expected);
   }

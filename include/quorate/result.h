@@ -48,10 +48,13 @@ class [[nodiscard]] Result {
   using value_type = T;      // as in std::expected
   using error_type = Error;  // as in std::expected
 
-  Result() requires std::is_void_v<T> : state_(Value{}) {}
+  Result()
+    requires std::is_void_v<T>
+      : state_(Value{}) {}
   Result(Value value) : state_(std::move(value)) {}  // NOLINT(google-explicit-constructor)
   Result(const char* text)                           // NOLINT(google-explicit-constructor)
-      requires std::is_same_v<T, std::string> : state_(Value{text}) {}
+    requires std::is_same_v<T, std::string>
+      : state_(Value{text}) {}
   Result(Error error) : state_(std::move(error)) {}  // NOLINT(google-explicit-constructor)
 
   [[nodiscard]] bool has_value() const { return state_.index() == 0; }

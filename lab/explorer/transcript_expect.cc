@@ -49,7 +49,7 @@ constexpr std::array kNumbers = {
 
 struct Flag {
   std::string_view name;
-  bool BasicStatus::*flag;
+  bool BasicStatus::* flag;
   bool wanted;
 };
 constexpr std::array kFlags = {

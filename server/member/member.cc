@@ -534,9 +534,8 @@ void Member::measure_resources() {
   if (const auto free = env_.files().free_bytes(config_.node_directory)) {
     free_bytes["log"] = *free;
   }
-  loop_.post([this, free_bytes] {
-    backend_->stats().set_resources({free_bytes, tls_.expiries()});
-  });
+  loop_.post(
+      [this, free_bytes] { backend_->stats().set_resources({free_bytes, tls_.expiries()}); });
 }
 
 Result<void> Member::on_runtime_event(const NodeEvent& event) {

@@ -339,14 +339,14 @@ double read(const MethodCounts::AtomicCount& number) {
 }
 
 void add_each(PrometheusWriter& text, const rpc::Router& router, const char* name, const char* help,
-              MethodCounts::AtomicCount MethodCounts::*number) {
+              MethodCounts::AtomicCount MethodCounts::* number) {
   text.begin(name, MetricKind::kCounter, help);
   for (const auto& [path, method] : router.methods()) {
     text.add(read((*method.counts).*number), labels_of(method));
   }
 }
 
-double sum(const rpc::Router& router, MethodCounts::AtomicCount MethodCounts::*number) {
+double sum(const rpc::Router& router, MethodCounts::AtomicCount MethodCounts::* number) {
   double all = 0;
   for (const auto& [path, method] : router.methods()) {
     all += read((*method.counts).*number);

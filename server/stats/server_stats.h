@@ -129,7 +129,7 @@ class ServerStats {
   void reached(NodeId peer, bool reached);
   // Counts a read that could not be confirmed. `late` means that it timed out.
   void read_failed(bool late);
-  void count(std::uint64_t Values::*what) {
+  void count(std::uint64_t Values::* what) {
     const MutexLock lock{mutex_};
     ++(values_.*what);
   }

@@ -97,11 +97,8 @@ TEST_F(TypedMachineTest, AnOlderProgramNamesTheVersionThatItNeeds) {
   using ::testing::ThrowsMessage;
   const auto needs_version = HasSubstr("has version 1, and this data needs version 2");
   EXPECT_TRUE(apply_bytes(encode_command<NewerAccount>(DepositWithNote{1})).has_value());
-  EXPECT_THAT(
-      [&] {
-        machine_->execute(encode_command<NewerAccount>(DepositWithNote{1, "x"}));
-      },
-      ThrowsMessage<std::runtime_error>(needs_version));
+  EXPECT_THAT([&] { machine_->execute(encode_command<NewerAccount>(DepositWithNote{1, "x"})); },
+              ThrowsMessage<std::runtime_error>(needs_version));
   const auto newer = typed_machine<NewerAccount>();
   newer->execute(encode_command<NewerAccount>(CloseAccount{}));
   EXPECT_THAT(machine_->load(newer->save()).error().message, needs_version);

@@ -160,8 +160,7 @@ TEST_F(TogetherTest, WithoutForwardingAFollowerRefuses) {
 }
 
 TEST_F(TogetherTest, ADifferenceIsReportedByBothMembersWithTheEntry) {
-  begin(
-      3, [](NodeOptions& options) { options.compare_every = 1; }, 2);
+  begin(3, [](NodeOptions& options) { options.compare_every = 1; }, 2);
   add(1);
   const Outcome wrong = add(7);
   ASSERT_TRUE(wrong.done());
@@ -206,8 +205,7 @@ TEST_F(TogetherTest, ARestartedLeaderReportsTheEntryOfADifference) {
 }
 
 TEST_F(TogetherTest, ByDefaultSmallGroupsAreComparedToo) {
-  begin(
-      3, [](NodeOptions& /*options*/) {}, 2);
+  begin(3, [](NodeOptions& /*options*/) {}, 2);
   add(7);
   for (int i = 0; i < 70; ++i) {
     add(1);
@@ -218,8 +216,7 @@ TEST_F(TogetherTest, ByDefaultSmallGroupsAreComparedToo) {
 }
 
 TEST_F(TogetherTest, ByDefaultMembersAreComparedFromTimeToTime) {
-  begin(
-      3, [](NodeOptions& options) { options.forward = true; }, 2);
+  begin(3, [](NodeOptions& options) { options.forward = true; }, 2);
   while (told(2) == 0) {
     std::vector<std::future<Outcome>> under_way;
     for (int i = 0; i < 500; ++i) {

@@ -227,9 +227,7 @@ TEST_F(ApiTest, ErrorsNameTheInvalidOption) {
   EXPECT_THAT(error_with([](auto& o) { o.members[0].id = NodeId{}; }), HasSubstr("members: 0"));
   EXPECT_THAT(error_with([](auto& o) { o.members.push_back(o.members[0]); }),
               HasSubstr("n1 is named twice"));
-  EXPECT_THAT(error_with([&](auto& o) {
-                o.members.push_back({NodeId{2}, one.address});
-              }),
+  EXPECT_THAT(error_with([&](auto& o) { o.members.push_back({NodeId{2}, one.address}); }),
               HasSubstr("n1 is at 127.0.0.1:4001 already, so n2 cannot"));
   EXPECT_THAT(error_with([](auto& o) { o.start = Start::kJoin; }),
               HasSubstr("members: no other member"));
@@ -239,9 +237,7 @@ TEST_F(ApiTest, ErrorsNameTheInvalidOption) {
                 o.initial_snapshot = "backup";
               }),
               HasSubstr("initial_snapshot: a node that joins"));
-  EXPECT_THAT(error_with([](auto& o) {
-                o.groups = {GroupId{1}, GroupId{1}};
-              }),
+  EXPECT_THAT(error_with([](auto& o) { o.groups = {GroupId{1}, GroupId{1}}; }),
               HasSubstr("groups: 1 is named twice"));
   EXPECT_THAT(error_with([](auto& o) { o.start = static_cast<Start>(9); }), HasSubstr("start: 9"));
   EXPECT_THAT(error_with([](auto& o) { o.id = NodeId{9}; }), HasSubstr("n9 is not among them"));

@@ -493,7 +493,8 @@ def test_the_backup_undoes_a_deletion_and_is_restored_only_once(release):
     set_password(release, "second")
     output = release.restore("upgrade --reuse-values", f"restore.at={saved}", "storage.directory=restored-1")
     assert "restored revision" in output, output
-    check_refusal(release.upgrade("restore.enabled=false", "storage.directory=quorate", check=False), "Set storage.directory=restored-1")
+    check_refusal(release.upgrade("restore.enabled=false", "storage.directory=quorate", check=False),
+                  "Set storage.directory=restored-1")
     release.upgrade("restore.enabled=false")
     release.wait_for_rollout(3)
     # The cluster has the data of the backup, and the password of the secret.

@@ -307,11 +307,12 @@ def create_database(kubernetes, storage):
 
 @pytest.mark.night
 def test_the_guide_keeps_the_data_of_objects_that_are_still_terminating(quorate):
-    def kubectl(pattern, **replacements):
+    def kubectl(pattern, target="database orders -n shop"):
         """Runs the command of the guide that matches the pattern."""
-        command, = re.findall(rf"^\$ (kubectl {pattern})$", "".join(text for _, text in blocks("docs/server/undo.md", "console")), re.M)
-        execute(*shlex.split(command.replace("NAME", "orders").replace("database orders -n shop", replacements.get(
-            "target", "database orders -n shop"))), f"--kubeconfig={host.folder}/super-admin.conf")
+        commands = "".join(text for _, text in blocks("docs/server/undo.md", "console"))
+        command, = re.findall(rf"^\$ (kubectl {pattern})$", commands, re.M)
+        command = command.replace("NAME", "orders").replace("database orders -n shop", target)
+        execute(*shlex.split(command), f"--kubeconfig={host.folder}/super-admin.conf")
 
     def state():
         return [(each["metadata"]["uid"], each["metadata"].get("deletionTimestamp"), each.get("status", {}).get("phase"))
@@ -334,7 +335,8 @@ def test_the_guide_keeps_the_data_of_objects_that_are_still_terminating(quorate)
     # Kubernetes deletes a hostPath volume only below /tmp.
     with (control_plane("terminating", quorate, lambda host: None, size=1) as [host], controllers(host),
           database_operator(host) as finalized, tempfile.TemporaryDirectory(dir="/tmp") as storage):
-        kubernetes, operator, claims = Kubernetes(host), Operator(host, quorate, "/registry/"), path_of("shop", "persistentvolumeclaims")
+        kubernetes, operator = Kubernetes(host), Operator(host, quorate, "/registry/")
+        claims = path_of("shop", "persistentvolumeclaims")
         (data := Path(storage, "volume", "table")).parent.mkdir()
         data.touch()
         create_database(kubernetes, str(data.parent))
@@ -364,7 +366,8 @@ def test_the_guide_keeps_the_data_of_objects_that_are_still_terminating(quorate)
                 "apiVersion": "v1", "kind": "PersistentVolume" + "Claim" * (claims in path),
                 "metadata": {"name": "orders", "finalizers": ["example.com/hold"]}})
             assert kubernetes.client.call("DELETE", path)
-        command = refused_undo("/registry/persistentvolumes/", "persistentvolumeclaims/shop/orders\n  /registry/persistentvolumes/orders")
+        command = refused_undo("/registry/persistentvolumes/",
+                               "persistentvolumeclaims/shop/orders\n  /registry/persistentvolumes/orders")
         for target in "pv orders", "pvc orders -n shop":
             kubectl("patch database .*", target=target)
         kubernetes.wait("both are gone", lambda: len(state()) == 3)

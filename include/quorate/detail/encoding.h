@@ -77,16 +77,14 @@ inline constexpr auto kFirstBytes = []<std::size_t... I>(std::index_sequence<I..
     bytes[count] = static_cast<unsigned char>(sum << 4U | count);
   }
   return bytes;
-}
-(std::make_index_sequence<kFieldCount<T>>{});
+}(std::make_index_sequence<kFieldCount<T>>{});
 
 // Calls `visit(i, a, b)` for each i, where a and b are the i-th elements of the two tuples.
 template <class Tuple, class Other, class Visit>
 void for_each_pair(const Tuple& first, Other&& second, Visit visit) {
   [&]<std::size_t... I>(std::index_sequence<I...>) {
     (visit(I, std::get<I>(first), std::get<I>(second)), ...);
-  }
-  (std::make_index_sequence<std::tuple_size_v<Tuple>>{});
+  }(std::make_index_sequence<std::tuple_size_v<Tuple>>{});
 }
 
 // Returns the fields of a const struct. Requires: the caller does not change them.

@@ -149,10 +149,10 @@ class QUORATE_API TypedMachineBase : public MemoryMachine, public TimedMachine {
 
 // True if apply() takes the timers or the time as its second argument.
 template <class Machine, class Command>
-concept TakesTime = requires(Machine& machine, Command command,
-                             Timers<std::remove_const_t<Machine>>& time) {
-  machine.apply(std::move(command), time);
-};
+concept TakesTime =
+    requires(Machine& machine, Command command, Timers<std::remove_const_t<Machine>>& time) {
+      machine.apply(std::move(command), time);
+    };
 // True if the state machine has an apply() for the command.
 template <class Machine, class Command>
 concept HasApply = TakesTime<Machine, Command> || requires(Machine& machine, Command command) {
@@ -160,9 +160,8 @@ concept HasApply = TakesTime<Machine, Command> || requires(Machine& machine, Com
 };
 // True if the command only reads the state.
 template <class Machine, class Command>
-concept IsQuery = requires(const Machine& machine, Command command) {
-  machine.apply(std::move(command));
-};
+concept IsQuery =
+    requires(const Machine& machine, Command command) { machine.apply(std::move(command)); };
 
 // True for each Result<T>.
 template <class T>
@@ -290,7 +289,7 @@ consteval void check_optional_functions() {
   using Names = WithOptionalNames<Machine>;
   static_assert(
       requires { &Names::after_load; } ||
-          requires(Machine & machine) {
+          requires(Machine& machine) {
             { machine.after_load() } -> std::same_as<void>;
           },
       "declare after_load as a public function: void after_load()");

@@ -156,7 +156,7 @@ TEST(Cluster, UnderFaultsCommandsInSessionsTakeEffectOnce) {
 }
 
 // Simulates some seeds with one feature of ClusterSetup.
-Counts run_seeds_with(bool ClusterSetup::*feature, std::uint64_t seeds = 12) {
+Counts run_seeds_with(bool ClusterSetup::* feature, std::uint64_t seeds = 12) {
   return run_seeds(seeds, [feature](std::uint64_t seed) {
     ClusterSetup setup = setup_of(seed);
     setup.through_leader = seed % 2 == 0;

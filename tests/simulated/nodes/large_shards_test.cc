@@ -433,9 +433,8 @@ class BrokenShardUnderFaults : public LargeShards, public ::testing::WithParamIn
     restored_.clear();
     hanging_ = {kThird};
     return run_step(kThird, [](Runtime& it, const Done& done) { it.join(kFirstGroup, done); }) &&
-           goes_on() && run_at_leader([](const Group& group) {
-             return group.add({kThird, "n3:7000"});
-           }) &&
+           goes_on() &&
+           run_at_leader([](const Group& group) { return group.add({kThird, "n3:7000"}); }) &&
            goes_on();
   }
 
@@ -519,12 +518,12 @@ TEST_F(LargeShards, AnImportAndATransferLeaveNoSnapshotBehind) {
   begin();
   ASSERT_TRUE(cluster_->append("a").done());
   ASSERT_TRUE(cluster_->await(cluster_->group(kFirst).backup("/backup")).done());
-  ASSERT_TRUE(
-      cluster_
-          ->await(Future<Outcome>::of([&](const Done& done) {
-            cluster_->node(kFirst).create(kImported, {{kFirst, "n1:7000"}}, "/backup", done);
-          }))
-          .done());
+  ASSERT_TRUE(cluster_
+                  ->await(Future<Outcome>::of([&](const Done& done) {
+                    cluster_->node(kFirst).create(kImported, {{kFirst, "n1:7000"}}, "/backup",
+                                                  done);
+                  }))
+                  .done());
   EXPECT_EQ(files_in(kFirst, "/data/snapshots/3/"), 1);
   run_for(21s);
   EXPECT_EQ(files_in(kFirst, "/data/snapshots/3/"), 0);
