@@ -37,7 +37,7 @@ class Counter(Process):
         """Waits until the group has a leader, and adds the amount. Returns the answer."""
         while not self.ask("0").isdigit():
             pass
-        while (answer := self.ask(str(amount))).startswith(("refused", "failed")):
+        while (answer := self.ask(str(amount))).startswith("refused"):
             pass
         return answer
 
@@ -107,6 +107,12 @@ def test_readme(home, terminals):
     (home / "build").symlink_to(BUILD)
     commands = counter.removeprefix("make counter\n")
     survives_kill_9(terminals, commands, commands.splitlines()[0].replace("--new ", ""), home, (5, 1), ("5", "6"))
+
+
+@pytest.mark.parametrize("page", ["README.md", "README.zh-CN.md"])
+def test_the_readme_quotes_the_real_demo(page):
+    quoted = [line for line in blocks(page, "text")[0][1].splitlines() if line != "..."]
+    assert quoted and set(quoted) <= set(output_of(BUILD / "quorate-lab", "demo").splitlines())
 
 
 def test_readme_with_tls(home, terminals):
