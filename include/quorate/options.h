@@ -26,7 +26,7 @@ namespace quorate {
 struct Member {
   NodeId id;
   std::string address;
-  // Arbitrary data about the member, such as a zone or the address of its own RPC server. All
+  // Up to 64 KiB of data about the member, such as a zone or the address of its own RPC server. All
   // members can read it in GroupStatus::members. Group::update() changes it.
   std::string data = {};
   // The group prefers a leader with a high priority: the leader transfers the leadership to a voter
@@ -115,9 +115,9 @@ struct RequestOptions {
 
   // ---- Only for membership changes
 
-  // If this is not 0, the change is refused as Refusal::kConflict unless this is still the leader's
+  // If this is set, the change is refused as Refusal::kConflict unless this is still the leader's
   // GroupStatus::configuration_index, or the goal of the change already holds.
-  Index configuration_index = {};
+  std::optional<Index> configuration_index = {};
 };
 
 // A request at the client port, for ClientPortOptions::authorize. It is valid only during this

@@ -76,6 +76,8 @@ TEST_F(ApiMistakes, AnUpdateChangesOnlyTheNamedFieldsOfOneMember) {
   EXPECT_EQ(status.members.at(1).address, "127.0.0.1:2");
   EXPECT_EQ(status.members.at(1).data, "zone b");
   EXPECT_EQ(status.members.at(1).priority, -3);
+  EXPECT_EQ(group.update(NodeId{2}, {.data = std::string(70'000, 'x')}).get().refusal,
+            Refusal::kInvalid);
   EXPECT_EQ(group.update(NodeId{3}, {.data = "x"}).get().refusal, Refusal::kInvalid);
   EXPECT_THAT(group.update(NodeId{2}, {.address = members_[0].address}).get().detail,
               HasSubstr("cannot have this address"));
@@ -84,8 +86,9 @@ TEST_F(ApiMistakes, AnUpdateChangesOnlyTheNamedFieldsOfOneMember) {
 TEST_F(ApiMistakes, AConditionalChangeCannotUndoAnotherChange) {
   const auto node = open_alone({kFirstGroup});
   const Group group = node->group();
-  ASSERT_TRUE(retried([&] { return group.update(NodeId{1}, {.data = "a"}); }).done());
   const RequestOptions seen{.configuration_index = group.status().get()->configuration_index};
+  ASSERT_EQ(seen.configuration_index, Index{}) << "the index of a new group is a condition, too";
+  members_[0].data = "a";
   const auto change = [&] { return group.change({members_, {}}, seen); };
   ASSERT_TRUE(retried(change).done());
   EXPECT_TRUE(retried(change).done()) << "a retry succeeds if its goal holds";

@@ -27,7 +27,7 @@ Result<Configuration> with_learner(const Configuration& now, const Member& membe
     if (before != location) {
       return invalid(node_label(member.id) +
                      " is a member already, but with another address, data, priority or role; use "
-                     "update(), or remove it first");
+                     "update() for the first three, and replace the node to change its role");
     }
   }
   known->remove(member.id);

@@ -268,6 +268,7 @@ Result<void> add_member(Members& members, Location location) {
 }
 
 Result<Members> locations_of(const std::vector<Member>& members) {
+  constexpr std::size_t kMaxDataBytes = std::size_t{64} << 10U;  // each change copies all members
   Members locations;
   for (const Member& member : members) {
     const std::string name = "members: n" + std::to_string(member.id.value());
@@ -276,6 +277,9 @@ Result<Members> locations_of(const std::vector<Member>& members) {
     }
     if (locations.find(member.id) != nullptr) {
       return invalid(name + " is named twice");
+    }
+    if (member.data.size() > kMaxDataBytes) {
+      return invalid(name + " has more than 64 KiB of data; store large data in the state machine");
     }
     auto address = parse_address(name, member.address);
     QUORATE_RETURN_IF_ERROR(address);

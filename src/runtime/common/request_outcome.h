@@ -80,7 +80,7 @@ struct RequestConditions {
   Index min_index = {};
   bool is_timed = false;  // the leader writes its time into the command (command_timer.h)
   std::uint32_t min_version = 0;
-  Index configuration_index = {};
+  std::optional<Index> configuration_index = {};
 };
 
 }  // namespace quorate
