@@ -24,7 +24,7 @@ struct Catalog {
 
 class ApiMistakes : public TypedApiTest {
  protected:
-  // Opens a single node, whose second group is a Catalog. All other groups are Accounts.
+  // Opens a single node, whose group 1 is an Account. All other groups are Catalogs.
   std::shared_ptr<Node> open_alone(std::vector<GroupId> groups) {
     members_ = {new_member(1)};
     NodeOptions options = options_of(members_[0], Start::kNewCluster);
@@ -32,7 +32,7 @@ class ApiMistakes : public TypedApiTest {
     options.request_timeout = std::chrono::minutes{1};
     options.groups = std::move(groups);
     const auto machines = [](GroupId group) -> std::unique_ptr<StateMachine> {
-      return group == kCatalog ? typed_machine<Catalog>() : typed_machine<Account>();
+      return group == kFirstGroup ? typed_machine<Account>() : typed_machine<Catalog>();
     };
     return std::make_shared<Node>(Node::open(options, machines).value());
   }
@@ -53,6 +53,16 @@ TEST_F(ApiMistakes, ACommandFromAHandleOfAnotherTypeDoesNotReachTheLog) {
   EXPECT_TRUE((Replicated<Catalog>{node, kCatalog}.propose(AddTable{"a"}).get()));
   EXPECT_TRUE((Replicated<Account>{node, kFirstGroup}.propose(Deposit{1}).get()));
   EXPECT_EQ(wrong.group().read_log(Index{}).get()->size(), 1U);
+}
+
+TEST_F(ApiMistakes, AWrongHandleIsAlsoRefusedWhileItsGroupIsBeingCreated) {
+  const auto node = open_alone({kFirstGroup});
+  const Replicated<Account> wrong{node, kCatalog};
+  auto created = node->create(kCatalog, members_);
+  do {
+    EXPECT_EQ(wrong.propose(Deposit{1}).get().outcome.status, OutcomeStatus::kRefused);
+  } while (created.wait_for({}) != std::future_status::ready);
+  EXPECT_TRUE((Replicated<Catalog>{node, kCatalog}.propose(AddTable{"a"}).get()));
 }
 
 TEST_F(ApiMistakes, TheDefaultGroupIsTheFirstOneOfTheOptions) {

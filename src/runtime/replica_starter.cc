@@ -11,6 +11,8 @@
 #include "base/assert.h"
 #include "runtime/common/user_callback.h"
 
+#include "quorate/detail/timed_machine.h"
+
 namespace quorate {
 namespace {
 
@@ -212,14 +214,16 @@ std::shared_ptr<Replica> ReplicaStarter::make_replica(GroupId id, RecoveredRepli
   core.seed = env_.random();
   auto raft = Raft::create(core, std::move(replica.core), env_.now());
   QUORATE_ASSERT(raft.has_value(), raft.error().message);
-  const StateMachine* machine = replica.open_machine.machine.get();
+  StateMachine* const machine = replica.open_machine.machine.get();
   const std::uint32_t version = machine != nullptr ? machine->version() : 0;
+  const std::type_info* const handle_type =
+      machine != nullptr ? &detail::timers_of(*machine).handle_type() : nullptr;
   applier_.add_group(id, std::move(replica.open_machine));
   if (own.snapshot_after_bytes) {
     applier_.put({id, SetSnapshotInterval{*own.snapshot_after_bytes}});
   }
   return std::make_shared<Replica>(id, std::move(*raft), history_, observer_, options_.is_witness,
-                                   version);
+                                   version, handle_type);
 }
 
 bool ReplicaStarter::reserve_group(GroupId group) {

@@ -1,8 +1,9 @@
-// Internal: the timers of a typed state machine (typed.h), as the node sees them.
+// Internal: the timers and the type of a typed state machine (typed.h), as the node sees them.
 #pragma once
 
 #include <cstdint>
 #include <optional>
+#include <typeinfo>
 
 #include "quorate/export.h"
 #include "quorate/time.h"
@@ -18,6 +19,8 @@ class QUORATE_API TimedMachine {
   // Returns the time on the leader's clock at which the next timer expires. The leader then appends
   // a command that contains only this time.
   [[nodiscard]] virtual std::optional<Timestamp> next_timer() const { return std::nullopt; }
+  // Returns the type that a handle must name to propose commands: void, unless it's a typed one.
+  [[nodiscard]] virtual const std::type_info& handle_type() const { return typeid(void); }
 };
 
 // Returns the timers of a StateMachine, which are empty unless it derives from TimedMachine.

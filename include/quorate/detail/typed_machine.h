@@ -69,7 +69,6 @@ struct CommandCheck {
   std::uint32_t version = 0;  // of the state machine
   // Passes the decoded command to `inspect`, or throws DecodingError.
   void (*decode)(std::string_view command, const Inspect& inspect) = nullptr;
-  const std::type_info* machine = &typeid(void);  // void unless the state machine is typed
 };
 
 // A timer that has neither expired nor been cancelled.
@@ -113,6 +112,7 @@ class QUORATE_API TypedMachineBase : public MemoryMachine, public TimedMachine {
   [[nodiscard]] std::string save() const final;
   Result<void> load(std::string_view saved) final;
   [[nodiscard]] std::optional<Timestamp> next_timer() const final;
+  [[nodiscard]] const std::type_info& handle_type() const final { return typeid(*this); }
   [[nodiscard]] std::uint32_t version() const noexcept final { return version_; }
 
  protected:
@@ -470,7 +470,7 @@ class TypedMachine final : public TypedMachineBase {
       };
       take_command<Machine>(bytes, use, kMaxCommandMemory);
     };
-    return {version(), decode, &typeid(TypedMachine)};
+    return {version(), decode};
   }
   [[nodiscard]] bool may_fork() const override {
     if constexpr (requires { state_.may_fork(); }) {

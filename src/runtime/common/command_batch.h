@@ -57,6 +57,7 @@ struct BatchKey {
   bool is_timed = false;
   std::uint32_t min_version = 0;
   CommandObserver* observer = nullptr;
+  const std::type_info* handle_type = nullptr;
 
   friend bool operator==(const BatchKey&, const BatchKey&) = default;
 };

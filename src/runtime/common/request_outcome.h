@@ -6,6 +6,7 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <typeinfo>
 #include <utility>
 
 #include "base/time.h"
@@ -81,6 +82,8 @@ struct RequestConditions {
   bool is_timed = false;  // the leader writes its time into the command (command_timer.h)
   std::uint32_t min_version = 0;
   std::optional<Index> configuration_index = {};
+  // Unless this is null, a command is refused if it differs from TimedMachine::handle_type().
+  const std::type_info* handle_type = nullptr;
 };
 
 }  // namespace quorate

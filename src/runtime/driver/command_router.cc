@@ -162,6 +162,17 @@ std::optional<Outcome> CommandRouter::submit_first(Replica& replica, Queue& queu
     queue.waiting.pop_front();
     return std::nullopt;
   }
+  // A state machine fails at a command that it can't decode, and does so on every member.
+  if (!replica.accepts_handle(batch.key().handle_type)) {
+    end_waiting(
+        batch,
+        refused(Refusal::kInvalid,
+                describe(replica.id()) +
+                    " has another type of state machine than this handle; use a "
+                    "Replicated<Machine> for a typed state machine, and a Group for any other"));
+    queue.waiting.pop_front();
+    return std::nullopt;
+  }
   const BasicStatus at = replica.raft().basic_status();
   if (awaits_old_leader(queue, at.term)) {
     return at.leader == at.id
