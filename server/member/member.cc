@@ -481,7 +481,7 @@ Result<void> Member::run_checks(const Result<Status>& status) {
     return on_store_failed(
         {ErrorCode::kIo,
          "this member no longer takes part in its cluster, and stops; the log contains the reason. "
-         "Start it again"});
+         "Follow its advice, if any, and start the member again"});
   }
   if (env_.now() >= grace_ends_at_) {
     runtime_log_->end_grace_period();

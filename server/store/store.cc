@@ -89,8 +89,10 @@ Result<void> Store::load() {
   if (!format.value()) {
     pending_.put_local(std::string{kFormatKey}, kStoreFormat);
   }
-  QUORATE_RETURN_IF_ERROR(settings_.load(*engine_));
+  // Newer settings must not be taken for damage, so the version is checked first.
+  const Result<void> has_settings = settings_.load(*engine_);
   QUORATE_RETURN_IF_ERROR(check_command_version(settings_, version_));
+  QUORATE_RETURN_IF_ERROR(has_settings);
   QUORATE_RETURN_IF_ERROR(remove_slices());
   count_cache_ = std::make_shared<RangeCountCache>(keys_.limits().cached_counts);
   // Keys refer to their leases, so the leases must be loaded first.
