@@ -42,7 +42,7 @@ enum class ClientRequestKind : std::uint8_t { kCommand, kQuery, kMembers };
 // The part of a Client that does not depend on the program's types.
 class QUORATE_API ClientBase {
  public:
-  ClientBase(const std::vector<std::string>& addresses, const ClientOptions& settings);
+  ClientBase(const std::vector<std::string>& addresses, const ClientOptions& options);
   // Shares the connections and the thread of `other`.
   ClientBase(const ClientBase& other, GroupId group)
       : connector_(other.connector_), group_(group) {}
@@ -72,10 +72,10 @@ class Client {
   // `addresses` are the client ports of the nodes, each as `host:port`. One running node is enough
   // to reach the group. If an address or a TLS file is invalid, each call is refused with the
   // reason.
-  explicit Client(const std::vector<std::string>& addresses, const ClientOptions& settings = {})
-      : base_(addresses, settings) {}
+  explicit Client(const std::vector<std::string>& addresses, const ClientOptions& options = {})
+      : base_(addresses, options) {}
 
-  // Returns a client of another group, whose state machine is `Other`. It shares the settings, the
+  // Returns a client of another group, whose state machine is `Other`. It shares the options, the
   // connections and the thread of this client, and is as cheap as a copy. The addresses must
   // include a member of that group. A group without a leader does not delay the calls to other
   // groups.

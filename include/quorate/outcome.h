@@ -42,7 +42,7 @@ enum class Refusal : std::uint8_t {
   kNeedsUpgrade,   // a member lacks the version that the request needs; Outcome::detail names it
   kSuperseded,     // the leader changed, and another entry was committed in the command's place
   kCancelled,      // RequestOptions::cancel ended the request before it could take effect
-  kIo,             // a snapshot, a backup or a new group couldn't be written; see Outcome::detail
+  kIo,             // a snapshot, a backup or another file couldn't be written; see Outcome::detail
   kConflict,       // the members have changed since RequestOptions::configuration_index
 };
 QUORATE_API const char* describe(Refusal refusal);

@@ -213,8 +213,8 @@ class ClientBase::Connector final : private PortConnection::Events {
 
 // If a callback destroys the last copy of the client, a new thread closes the connector. Callbacks
 // run on the client's thread, which cannot join itself.
-ClientBase::ClientBase(const std::vector<std::string>& addresses, const ClientOptions& settings)
-    : connector_(new Connector(addresses, settings),
+ClientBase::ClientBase(const std::vector<std::string>& addresses, const ClientOptions& options)
+    : connector_(new Connector(addresses, options),
                  [](Connector* connector) {
                    const auto close = [connector] { delete connector; };
                    if (UserCallbackScope::is_active()) {
@@ -223,7 +223,7 @@ ClientBase::ClientBase(const std::vector<std::string>& addresses, const ClientOp
                      close();
                    }
                  }),
-      group_(settings.group) {}
+      group_(options.group) {}
 
 void ClientBase::send(std::string request, ClientRequestKind kind, const RequestOptions& options,
                       Callback<Outcome> done) const {

@@ -108,7 +108,7 @@ void GroupLifecycle::on_remove_group(RemoveGroupTask& task) {
       if (written) {
         inbox.post(task);
       } else {
-        task.done(refused(Refusal::kNotReady, written.error().message));
+        task.done(refused(Refusal::kIo, written.error().message));
       }
     };
     context_.workers.post_to_snapshotter({task.group, CallFunction{record}});
