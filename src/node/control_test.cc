@@ -293,9 +293,9 @@ TEST_F(ControlTest, AWitnessCompletesAMajorityButStoresNoCommand) {
   deposit(1, 0);
   const std::size_t first = leader();
   accounts_.erase(1 - first);
-  const std::string secret = "the content of a command";
-  wait_until(
-      [&] { return account(first).group().propose(secret).get().position != LogPosition{}; });
+  constexpr std::int64_t kAmount = 0x0123456789abcdef;
+  const std::string secret = detail::encoding_of(kAmount);
+  wait_until([&] { return static_cast<bool>(account(first).propose(Deposit{kAmount}).get()); });
   EXPECT_THAT(account(2).read(&Account::balance).get().outcome.detail, HasSubstr("witness"));
   wait_until([&] { return !account(2).group().read_log(Index{}).get(); });
   accounts_.erase(2);
