@@ -100,7 +100,8 @@ class Cluster {
   Group group(GroupId id = kFirstGroup) {
     for (;;) {
       for (const auto& [number, node] : nodes) {
-        if (node.group(id).propose("0").get().done()) {
+        if (node.group(id).propose("0").get().done() &&
+            node.group(id).status().get()->role == Role::kLeader) {
           return node.group(id);
         }
       }
