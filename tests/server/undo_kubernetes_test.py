@@ -312,7 +312,7 @@ def test_the_guide_keeps_the_data_of_objects_that_are_still_terminating(quorate)
         commands = "".join(text for _, text in blocks("docs/server/undo.md", "console"))
         command, = re.findall(rf"^\$ (kubectl {pattern})$", commands, re.M)
         command = command.replace("NAME", "orders").replace("database orders -n shop", target)
-        execute(*shlex.split(command), f"--kubeconfig={host.folder}/super-admin.conf")
+        execute(*shlex.split(command), f"--kubeconfig={host.folder}/super-admin.conf", f"--cache-dir={host.folder}/cache")
 
     def state():
         return [(each["metadata"]["uid"], each["metadata"].get("deletionTimestamp"), each.get("status", {}).get("phase"))
