@@ -7,6 +7,7 @@
 #pragma once
 
 #include <array>
+#include <span>
 #include <variant>
 
 #include "server/store/command.h"
@@ -27,6 +28,18 @@ static_assert(kRequestCounts.size() == kCommandVersion &&
                   kRequestCounts.back().txn_operations ==
                       std::variant_size_v<decltype(RequestOp::request)>,
               "a new request type needs a new kCommandVersion; see docs/internals/releasing.md");
+
+// Returns the version that introduced a request type, given its index in Request. With a higher
+// version, all members would refuse the command until the cluster version rises, including the
+// command that raises it.
+constexpr std::uint8_t version_needed_by(std::size_t type,
+                                         std::span<const RequestCounts> counts = kRequestCounts) {
+  std::uint8_t version = 1;
+  while (version < counts.size() && type >= counts[version - 1U].requests) {
+    ++version;
+  }
+  return version;
+}
 
 constexpr std::uint8_t last_of(SortOrder) { return 2; }
 constexpr std::uint8_t last_of(SortTarget) { return 4; }

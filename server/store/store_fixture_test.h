@@ -33,6 +33,7 @@ class StoreFixture {
   // Opens the store again, without the writes after the last flush. Returns its log position.
   std::string crash() { return open(); }
   Store& store() { return *store_; }
+  StorageEngine& engine() { return *engine_; }
   std::map<std::string, std::string>& files() { return *files_; }
 
   // Executes a command. By default, the caller is not authenticated.
@@ -105,8 +106,9 @@ class StoreFixture {
                               : Error{ErrorCode::kNotFound, path + ": no such file"};
     };
     store_.reset();
-    store_ = std::make_unique<Store>(std::make_unique<MemoryEngine>(std::move(files), "image"),
-                                     listener_, commands_);
+    auto engine = std::make_unique<MemoryEngine>(std::move(files), "image");
+    engine_ = engine.get();
+    store_ = std::make_unique<Store>(std::move(engine), listener_, commands_);
     return store_->open();
   }
 
@@ -116,6 +118,7 @@ class StoreFixture {
   std::shared_ptr<std::map<std::string, std::string>> files_ =
       std::make_shared<std::map<std::string, std::string>>();
   std::unique_ptr<Store> store_;
+  StorageEngine* engine_ = nullptr;  // owned by store_
 };
 
 }  // namespace quorate::kv

@@ -8,7 +8,9 @@
 #include <string_view>
 #include <variant>
 
+#include "server/store/command_schema.h"
 #include "server/store/compaction_cleanup.h"
+#include "server/store/record_format.h"
 #include "server/store/request_check.h"
 #include "server/store/store_fixture_test.h"
 #include "server/store/watch_history.h"
@@ -440,6 +442,29 @@ TEST(Codec, AnOldBinaryOpensAStoreOnlyUntilTheCommandVersionRises) {
   const Error error = roll_back().error();
   EXPECT_THAT(error.message, HasSubstr("install the newer Quorate release"));
   EXPECT_FALSE(is_damage(error)) << "the member must not replace this store";
+}
+
+TEST(Codec, ARequestNeedsOnlyTheVersionThatIntroducedItsType) {
+  const std::array counts{RequestCounts{24, 4}, RequestCounts{24, 4}, RequestCounts{26, 4}};
+  EXPECT_EQ(version_needed_by(0, counts), 1);
+  EXPECT_EQ(version_needed_by(23, counts), 1);
+  EXPECT_EQ(version_needed_by(24, counts), 3);
+  EXPECT_EQ(version_needed_by(25, counts), 3);
+}
+
+TEST(Codec, ExtraSettingsAreDamageOnlyIfTheCommandVersionIsKnown) {
+  for (const std::uint8_t version : {std::uint8_t{1}, std::uint8_t{2}}) {
+    StoreFixture upgraded{nullptr, 2};
+    upgraded.apply(ClusterVersionRequest{3, 5, version});
+    const Bytes settings = *upgraded.engine().get(kSettingsKey).value();
+    EngineBatch longer;
+    longer.put(std::string{kSettingsKey}, std::string{settings.text()} + "\x01");
+    ASSERT_TRUE(upgraded.engine().write(longer).has_value());
+    ASSERT_TRUE(upgraded.engine().flush().has_value());
+    StoreFixture old{nullptr, 1};
+    old.files() = upgraded.files();
+    EXPECT_EQ(is_damage(old.reopen().error()), version == 1);
+  }
 }
 
 TEST(Codec, ATruncatedCommandCausesAnErrorThatNamesTheField) {

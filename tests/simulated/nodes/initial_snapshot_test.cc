@@ -178,6 +178,26 @@ TEST(InitialSnapshot, AFolderThatCannotBeRestoredCreatesNothing) {
   EXPECT_EQ(cluster.read(group), "a");
 }
 
+TEST(InitialSnapshot, ADiskErrorWhileCreatingOrRemovingAGroupIsRefusedAsIo) {
+  ImportingCluster cluster{{"a", "a", "a"}};
+  const GroupId group{2};
+  SimulatedDisk& disk = cluster.nodes.machine(kNode1).disk();
+  disk.inject({.call = Call::kWrite, .path = "snapshots/"});
+  EXPECT_EQ(cluster.create(group, "/import").refusal, Refusal::kIo);
+  ASSERT_TRUE(cluster.create(group, "/import").done());
+
+  const auto remove = [&] {
+    return cluster.nodes.await(Future<Outcome>::of([&](const Done& done) {
+      cluster.nodes.node(kNode1).with_runtime(
+          [&](Runtime& runtime) { runtime.remove(group, /*ends_everywhere=*/true, done); });
+    }));
+  };
+  disk.inject({.call = Call::kWrite, .path = "removed"});
+  EXPECT_EQ(remove().refusal, Refusal::kIo);
+  EXPECT_EQ(cluster.read(group), "a");
+  EXPECT_TRUE(remove().done());
+}
+
 // The second attempt has other data, so that any remains of the first one would show.
 TEST(InitialSnapshot, ACrashAtAnyOperationLeavesTheWholeGroupOrNone) {
   const GroupId group{2};
