@@ -458,7 +458,7 @@ TEST(Codec, ExtraSettingsAreDamageOnlyIfTheCommandVersionIsKnown) {
     upgraded.apply(ClusterVersionRequest{3, 5, version});
     const Bytes settings = *upgraded.engine().get(kSettingsKey).value();
     EngineBatch longer;
-    longer.put(std::string{kSettingsKey}, std::string{settings.text()} + "\x01");
+    longer.put(std::string{kSettingsKey}, Bytes::copy_of(std::string{settings.text()} + "\x01"));
     ASSERT_TRUE(upgraded.engine().write(longer).has_value());
     ASSERT_TRUE(upgraded.engine().flush().has_value());
     StoreFixture old{nullptr, 1};
