@@ -191,8 +191,9 @@ std::unique_ptr<Receiver> HttpRouter::begin_page(Exchange& exchange, std::string
   // Only a browser is led to the console. Other clients get the same answer as from etcd.
   const bool is_browser = request.get("accept").find("text/html") != std::string_view::npos;
   const bool has_console = serves_ != Serves::kPages && router_.find_page(kConsole) != nullptr;
-  if (path == "/" && is_browser && has_console) {
-    answer(exchange, short_page(302, "Found\n"), {{"location", "console"}});
+  if ((path == "/" || path == "/console/") && is_browser && has_console) {
+    const char* const location = path == "/" ? "console" : "../console";
+    answer(exchange, short_page(302, "Found\n"), {{"location", location}});
     return nullptr;
   }
   const rpc::PageHandler* handler = router_.find_page(path);

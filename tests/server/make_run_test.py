@@ -57,7 +57,7 @@ def test_the_cluster_serves_until_a_signal_and_leaves_nothing(quorate, folder, p
     until(lambda: os.listdir(folder) == ["output"] and not used_ports(port))
 
 
-def test_the_printed_console_survives_the_suggested_failure(quorate, folder, port):
+def test_the_printed_commands_kill_and_restart_the_leader(quorate, folder, port):
     output = folder / "output"
     with serving(quorate, port, output):
         console, victim = re.search(r"(http://\S+)/console.*kill -9 (\d+)", output.read_text(), re.S).groups()
@@ -69,10 +69,15 @@ def test_the_printed_console_survives_the_suggested_failure(quorate, folder, por
         first = leader()
         os.kill(int(victim), signal.SIGKILL)
         until(lambda: leader() not in (first, None))
-        with urllib.request.urlopen(urllib.request.Request(console, headers={"Accept": "text/html"})) as page:
-            assert page.url == f"{console}/console"
+        for url in console, f"{console}/console/":
+            with urllib.request.urlopen(urllib.request.Request(url, headers={"Accept": "text/html"})) as page:
+                assert page.url == f"{console}/console"
         with pytest.raises(urllib.error.HTTPError, match="404"):
             urllib.request.urlopen(console)
+        until(lambda: "To restart" in output.read_text())
+        os.kill(int(re.search(r"kill -USR1 (\d+)", output.read_text())[1]), signal.SIGUSR1)
+        endpoints = re.search(r"ETCDCTL_ENDPOINTS=(\S+)", output.read_text())[1]
+        until(lambda: run("etcdctl", "--endpoints", endpoints, "endpoint", "health").returncode == 0)
 
 
 def test_the_program_follows_the_habits_of_other_programs(quorate):
