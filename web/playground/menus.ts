@@ -84,7 +84,7 @@ export function openNodeMenu(player: Player, id: number, near: Element) {
       say("Repair all links", "恢复所有链路"),
       ...faultyPeers.map((peer) => `repair-link ${id} ${peer}`),
     ],
-    responds && [say(`Propose ${command} here`, `向它发送命令 ${command}`), `propose ${id} ${command}`],
+    responds && [say(`Propose “${command}” here`, `向它发送命令“${command}”`), `propose ${id} ${command}`],
     responds && node.role !== "leader" && [say("Start an election", "发起选举"), `campaign ${id}`],
     responds &&
       Math.min(node.committed, node.stable) > node.base && [

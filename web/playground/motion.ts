@@ -18,6 +18,8 @@ const LEGEND: [Glyph, string][] = [
   [{ name: "append-accepted" }, say("acknowledgement", "确认")],
   [{ name: "request-vote" }, say("vote request", "投票请求")],
   [{ name: "pre-vote" }, say("PreVote request", "预投票请求")],
+  [{ name: "vote-answer", granted: true }, say("vote granted", "同意投票")],
+  [{ name: "vote-answer", granted: false }, say("vote denied", "拒绝投票")],
 ];
 
 export class MotionView {

@@ -105,10 +105,11 @@ export class TimeView {
   renderControls() {
     const { session, isPlaying, speed } = this.player;
     const milliseconds = Math.round(session.now / 1000);
+    const command = nextCommand(session);
     setText(this.play, isPlaying ? say("Pause", "暂停") : say("Play", "播放"));
     setText(this.speedText, say(`${speed} ms per second`, `每秒 ${speed} 毫秒`));
     setText(this.now, `${milliseconds} ms`);
-    setText(this.propose, say("Propose ", "发送命令 ") + nextCommand(session));
+    setText(this.propose, say(`Propose “${command}”`, `发送命令“${command}”`));
     if (Math.round(10 ** this.speed.valueAsNumber) !== speed) {
       this.speed.valueAsNumber = Math.log10(speed);
     }

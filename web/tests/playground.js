@@ -132,7 +132,7 @@ await test("the user can crash, restart and freeze nodes, and slow down a disk",
   const page = await openRun(`nodes=3&${LED}`);
   await choose(page, "n3", "Crash");
   await choose(page, "n2", "Slow down the disk");
-  await press(page, "Propose b");
+  await press(page, "Propose “b”");
   await stepUntil(page, /n2 receives entry 3/);
   const received = await page.inputValue(".position");
   await stepUntil(page, /n2 has saved entry 3/);
@@ -146,7 +146,7 @@ await test("the user can crash, restart and freeze nodes, and slow down a disk",
   await stepUntil(page, /n[23] becomes the leader/);
   await choose(page, "n1", "Unfreeze");
   await stepUntil(page, /n1 .*stops leading/);
-  await choose(page, "n1", "Propose c here");
+  await choose(page, "n1", "Propose “c” here");
   assert.match(await headline(page), /n1 refuses a request/);
 });
 
@@ -154,14 +154,14 @@ await test("the user can cut a link in one or both directions, and slow it down"
   const page = await openRun(`nodes=3&${LED}`);
   await choose(page, "Link between n1 and n2", "Cut only from n2 to n1");
   await choose(page, "Link between n1 and n3", "Cut both directions");
-  await press(page, "Propose b");
+  await press(page, "Propose “b”");
   await stepUntil(page, /n1 gets no answers from a majority/);
   assert.deepEqual(await logs(page), ["·ab", "·ab", "·a"]);
   await choose(page, "n1", "Repair all links");
   await stepUntil(page, /counts enough copies/);
   await goTo(page, `nodes=3&${LED}`);
   await choose(page, "Link between n1 and n2", "Slow down");
-  await press(page, "Propose b");
+  await press(page, "Propose “b”");
   await stepUntil(page, /n1 counts enough copies of entry 3/);
   assert.deepEqual(await logs(page), ["·ab", "·a", "·ab"]);
 });
@@ -191,7 +191,7 @@ await test("going back is exact, and a link opens the same state", async () => {
   await page.locator(".position").fill("320");
   assert.deepEqual(await picture(page), before);
   await choose(page, "n2", "Crash"); // replaces the crash of n1
-  await press(page, "Propose b");
+  await press(page, "Propose “b”");
   await stepUntil(page, /n1 counts enough copies of entry 3/);
   await press(page, "Copy link");
   await page.getByText("Copied").waitFor();
@@ -240,6 +240,15 @@ await test("the keyboard plays, pauses and steps, and the speed can be changed",
   assert.equal(await page.textContent(".speed"), "1000 ms per second");
   await page.waitForFunction(() => document.querySelector(".position").valueAsNumber > 600);
   await press(page, "Pause");
+});
+
+await test("the controls in the header don't overlap on a laptop", async () => {
+  for (const width of [1280, 1366, 1440]) {
+    const page = await openRun(LED, { viewport: { width, height: 768 } });
+    const nodes = await page.locator("header select").last().boundingBox();
+    const next = await page.getByRole("button", { name: "New run" }).boundingBox();
+    assert.ok(nodes.x + nodes.width < next.x, `${width} pixels`);
+  }
 });
 
 await test("the page is accessible in both themes and languages, and on a phone", async () => {
