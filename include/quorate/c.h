@@ -1,6 +1,6 @@
 // quorate/c.h: the C interface of Quorate, also for other languages that can call C. It has two
 // levels. A `quorate_node` stores its data in a directory, communicates with other nodes, and calls
-// your state machine. A `quorate_core` is only the Raft algorithm: your program provides the
+// your state machine. A `quorate_core` is only the Raft algorithm: your application provides the
 // storage, the network and the clock. This header includes all three parts of the interface:
 //
 //     quorate/c/common.h  the version, results and errors
@@ -23,13 +23,14 @@
 //            by value. 0, a handle that was destroyed or closed, and any other invalid number cause
 //            QUORATE_BAD_HANDLE.
 //   Threads  Any thread may use any core or node. No result depends on the calling thread, so a
-//            program may make each call on another thread. Calls on the same core wait for each
+//            application may make each call on another thread. Calls on the same core wait for each
 //            other. A thread that is cancelled during a call ends only after the call has returned.
 //   Locks    A call on a node can wait for a callback, for example for the state machine. So the
 //            caller must not hold a lock that a callback needs.
-//   fork()   A child process has no threads of a node, so its requests are never answered. Fork
+//   fork()   A child process has no threads of a node, so its requests never complete. Fork
 //            before you open a node, or call exec() in the child.
-//   Bugs     If a core finds a bug in itself, such as two leaders in one term, it stops for good.
+//   Bugs     If a core finds a bug in itself, such as two leaders in one term, it stops
+//   permanently.
 //            The failed call and all later ones return QUORATE_INTERNAL_ERROR, and
 //            quorate_core_report() describes the bug. The library throws no exceptions.
 //   Times    The times of a core are microseconds since any origin. All calls on one core must use

@@ -5,7 +5,7 @@
 //     quorate::Response<std::int64_t> total = counter.propose(Add{5}).get();
 //     counter.group(quorate::GroupId{7}).propose(Add{1});  // the same connections, another group
 //
-// The client finds the leader, and repeats each command until it has the result or times
+// The client finds the leader, and retries each command until it has the result or times
 // out. A session (session.h) ensures that the group executes the command at most once. Commands
 // that are in progress at the same time can take effect in any order.
 //
@@ -28,7 +28,7 @@ namespace quorate {
 // The options of a Client.
 struct ClientOptions {
   GroupId group = kFirstGroup;  // Client::group() returns clients of other groups
-  // The time after which a request ends, unless its RequestOptions contain another timeout.
+  // The request timeout, unless RequestOptions overrides it.
   std::chrono::milliseconds timeout{10'000};
   // The certificate of this client, and the CA of the nodes (ClientPortOptions::tls).
   TlsFiles tls = {};
@@ -39,7 +39,7 @@ namespace detail {
 // The kinds of requests that the client port of a node accepts.
 enum class ClientRequestKind : std::uint8_t { kCommand, kQuery, kMembers };
 
-// The part of a Client that does not depend on the program's types.
+// The part of a Client that does not depend on the application's types.
 class QUORATE_API ClientBase {
  public:
   ClientBase(const std::vector<std::string>& addresses, const ClientOptions& options);
@@ -63,7 +63,7 @@ class QUORATE_API ClientBase {
 
 }  // namespace detail
 
-// A client of the state machine `Machine`. It can be copied, and used by any thread. When the last
+// A client of the state machine `Machine`. It is copyable and thread-safe. When the last
 // copy and the last result of group() are destroyed, pending requests are refused as
 // Refusal::kShutDown, or end with an unknown outcome if they may have reached a log.
 template <class Machine>

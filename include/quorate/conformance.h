@@ -1,5 +1,5 @@
-// The conformance suite, which tests a program's state machine. It returns the checks that failed,
-// so no test framework is needed. Link with quorate::testing.
+// The conformance suite, which tests an application's state machine. It returns the checks that
+// failed, so no test framework is needed. Link with quorate::testing.
 //
 //     const auto failures = quorate::conformance::check_state_machine(
 //         {[](const std::string&) { return std::make_unique<Counter>(); },
@@ -23,19 +23,19 @@ namespace quorate::conformance {
 // A check that failed.
 struct Failure {
   std::string check;  // the name of the check; the comment below lists these names
-  std::string seen;   // what happened, for people
+  std::string seen;   // a human-readable description
 };
 QUORATE_API std::string describe(const Failure& failure);
 
 // A state machine, and the input for its tests.
 struct MachineUnderTest {
-  // Creates a state machine, which must keep all its files in `folder` or in its subfolders. The
-  // folder exists. To simulate a restart, the suite destroys the state machine and calls this
-  // function again with the same folder. So the destructor must close all files.
+  // Creates a state machine, which must keep all its files in `folder` or in its subdirectories.
+  // The directory exists. To simulate a restart, the suite destroys the state machine and calls
+  // this function again with the same directory. So the destructor must close all files.
   std::function<std::unique_ptr<StateMachine>(const std::string& folder)> make;
   // At least four commands, in an order in which a client could send them.
   std::vector<std::string> commands;
-  // A folder for temporary files. The suite creates it if necessary, and removes its files
+  // A directory for temporary files. The suite creates it if necessary, and removes its files
   // afterwards.
   std::string scratch;
 };
@@ -63,11 +63,11 @@ struct MachineUnderTest {
 //
 // If these checks pass, and the state is on disk, the suite then simulates a `kill -9` at many
 // points: between the calls of the state machine, and wherever one of them writes, syncs, renames
-// or removes a file. It copies the folder at each point, and later opens each copy.
+// or removes a file. It copies the directory at each point, and later opens each copy.
 //
 //   opens-after-a-crash           open() succeeds, even after another crash during the recovery
 //   position-is-atomic            the state is the one at the position that open() returns
-//   persisted-survives-a-crash    open() returns at least the last answer of persisted()
+//   persisted-survives-a-crash    open() returns at least the last result of persisted()
 //   flush-survives-a-crash        open() returns at least the position of the last flush()
 //
 // The suite does not simulate a power failure, so it cannot find a missing fsync(). It compares

@@ -1,5 +1,5 @@
-// NodeEvent: reports what happens inside a node, for logs, metrics and alerts. A program does not
-// have to react to any event.
+// NodeEvent: reports what happens inside a node, for logs, metrics and alerts. An application does
+// not have to react to any event.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +28,7 @@ struct NodeEvent {
     kSnapshotInstalled,  // a snapshot from the leader replaced this node's log
     kRemoved,            // this node was removed from the group
     // This node takes no part in the group, and serves no reads. If it can repair its log, the
-    // event kRepaired follows. Otherwise, `text` states the cause and the remedy.
+    // event kRepaired follows. Otherwise, `text` gives the cause and the fix.
     kFenced,
     kRepaired,            // the lost entries were fetched from other members
     kPeerUp,              // `node` is reachable
@@ -36,7 +36,7 @@ struct NodeEvent {
     kDiskFull,            // the disk is full: proposals are refused
     kDiskHasSpace,        // the disk has free space again
     kDiskFailed,          // the disk has failed: this node no longer takes part in any group
-    kStateMachineFailed,  // the state machine failed; `text` has the reason and the remedy
+    kStateMachineFailed,  // the state machine failed; `text` has the reason and the fix
     kInternalError,       // a bug in Quorate: this node no longer takes part in the group
     kDiverged,            // the state machines of this node and of `node` have different states
     kNote,                // other information for an operator
@@ -48,12 +48,12 @@ struct NodeEvent {
     kAwake,      // the group is no longer quiescent
     // The leader `node` has handed over, because the other members commit much faster without it.
     // `text` has the symptom, the measured delays and, if one link is bad, its other end
-    // (docs/library/slow.md#a-slow-leader).
+    // (docs/library/troubleshooting.md#a-slow-leader).
     kSlowLeader,
     // The state machine has applied nothing for five seconds, or lags so far that this replica
-    // accepts no more entries (docs/library/operate.md#a-state-machine-is-slow-or-hangs).
+    // accepts no more entries (docs/library/troubleshooting.md#a-state-machine-is-slow-or-hangs).
     kStalled,
-    kCaughtUp,  // the state machine keeps up again after kStalled
+    kCaughtUp,  // the state machine has caught up after kStalled
   };
   Kind kind = Kind::kNote;
   GroupId group;  // 0 if the event is about the whole node
@@ -64,7 +64,7 @@ struct NodeEvent {
   // difference. `text` names the last entry after which the states were equal. A command after that
   // entry, up to `index`, caused the difference (NodeOptions::compare_every).
   Index index;
-  std::string text;  // a description for people; never empty
+  std::string text;  // a human-readable description; never empty
 };
 QUORATE_API const char* describe(NodeEvent::Kind kind);
 // Returns a line for a log, such as `group 1: leader: n2 leads in term 3`.

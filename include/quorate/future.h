@@ -6,7 +6,7 @@
 //     Outcome outcome = co_await group.propose("+1");
 //
 // Callbacks and coroutines continue on a thread of the library, which must not block. Future::on()
-// moves them to a thread of the program:
+// moves them to a thread of the application:
 //
 //     const quorate::Scheduler pool = [&io](auto task) { asio::post(io, std::move(task)); };
 //     Outcome outcome = co_await group.propose("+1").on(pool);
@@ -34,7 +34,7 @@ namespace quorate {
 // Receives the outcome of a request. The node calls this function exactly once, on one of its
 // threads. If the node refuses a request immediately, for example because too many are pending, the
 // call happens on the caller's thread instead, before the function that sends the request returns.
-// A callback must not block. It must not lock a mutex that the program holds while it sends a
+// A callback must not block. It must not lock a mutex that the application holds while it sends a
 // request.
 //
 // A callback may send another request. If the node refuses that request immediately, its callback
@@ -64,7 +64,7 @@ class Callback : public std::function<void(Arguments...)> {
   }
 };
 
-// Runs a task later, on a thread that the program chooses. Any thread may call it.
+// Runs a task later, on a thread that the application chooses. Any thread may call it.
 using Scheduler = std::function<void(std::function<void()> task)>;
 
 // The value that a request has returned, or the reason why there is none.

@@ -1,4 +1,4 @@
-// Group: a handle for one replicated state machine. It can be copied, and used by any thread. When
+// Group: a handle for one replicated state machine. It is copyable and thread-safe. When
 // its node is closed, all requests are refused.
 //
 //     auto outcome = group.propose("+1").get();
@@ -169,7 +169,7 @@ class QUORATE_API Group {
   Future<Result<std::vector<LoggedCommand>>> read_log(Index first) const;
 
   // ---- Members. Only the leader accepts changes, one at a time. A change whose goal already
-  // holds is done, so each of them can be repeated.
+  // holds is done, so each of them is safe to retry.
 
   // Adds a member as a learner. The leader makes it a voter later, when it has applied the log. The
   // outcome is done before that, so wait for GroupStatus::voters before you remove another member.
@@ -202,7 +202,7 @@ class QUORATE_API Group {
   // snapshot covers.
   Future<Outcome> snapshot() const;
   // Takes a snapshot with all commands that were acknowledged before this call, and copies its
-  // files to `folder`, which must not exist. The folder appears only when it is complete and
+  // files to `folder`, which must not exist. The directory appears only when it is complete and
   // durable. A new group can start from it (NodeOptions::initial_snapshot). While another snapshot
   // is being written, the request is refused as Refusal::kBusy.
   Future<Outcome> backup(const std::string& folder) const;

@@ -1,4 +1,5 @@
-// MemoryMachine: a state machine with its state in memory. A program implements three functions:
+// MemoryMachine: a state machine with its state in memory. An application implements three
+// functions:
 //
 //     class Counter : public quorate::MemoryMachine {
 //      public:
@@ -35,7 +36,7 @@ class QUORATE_API MemoryMachine : public StateMachine {
   // Executes a command and returns its result. The result and the new state must be the same on
   // every node. They must not depend on the time, random numbers, addresses of objects, or the
   // order of a hash table. To reject a command, throw Rejected before you change the state. After
-  // any other exception, the group cannot execute later commands (docs/library/operate.md).
+  // any other exception, the group cannot execute later commands (docs/library/troubleshooting.md).
   virtual std::string execute(std::string_view command) = 0;
 
   // save() returns the state as bytes. Equal states must have equal bytes. load() replaces the

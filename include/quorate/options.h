@@ -1,5 +1,5 @@
-// NodeOptions: the configuration of a node. Most programs set only the directory, the address, the
-// members and, for the first start, `start`.
+// NodeOptions: the configuration of a node. Most applications set only the directory, the address,
+// the members and, for the first start, `start`.
 #pragma once
 
 #include <chrono>
@@ -22,16 +22,16 @@
 namespace quorate {
 
 // A node and its address, `host:port`. The host is a name, an IPv4 address, or an IPv6 address in
-// brackets. An id belongs to one disk: a node that has lost its directory needs a new id.
+// brackets. An ID belongs to one disk: a node that has lost its directory needs a new ID.
 struct Member {
   NodeId id;
   std::string address;
   // Up to 64 KiB of data about the member, such as a zone or the address of its own RPC server. All
   // members can read it in GroupStatus::members. Group::update() changes it.
   std::string data = {};
-  // The group prefers a leader with a high priority: the leader transfers the leadership to a voter
-  // with a higher priority as soon as this voter has applied the log. After the handover of a slow
-  // leader, the group ignores priorities for a while (docs/library/slow.md#a-slow-leader).
+  // The group prefers a leader with a high priority: the leader transfers leadership to a
+  // higher-priority voter as soon as that voter has applied the log. After a slow leader hands
+  // over, the group ignores priorities for a while (docs/library/troubleshooting.md#a-slow-leader).
   std::int32_t priority = 0;
   // A witness votes and acknowledges entries, but stores no commands, has no state machine, and
   // never leads (docs/library/membership.md). A node becomes a witness if this field is set in its
@@ -55,7 +55,7 @@ enum class Start : std::uint8_t {
   // error, because a node that has lost its directory must not continue under its old id.
   kRestart,
   // Starts a node of a new cluster. All nodes get the same `members` and `groups`. A node that has
-  // started before continues as with kRestart, so an interrupted first start can be repeated.
+  // run before behaves as with kRestart, so an interrupted first start can be retried.
   //
   // A new node first contacts the other members. The start fails if one of them has a different
   // list of `members`, or knows this node from an earlier start. In the second case, this node has
@@ -63,12 +63,13 @@ enum class Start : std::uint8_t {
   // respond, this takes up to twelve seconds.
   kNewCluster,
   // Starts a new node of an existing cluster. At least one of `members` must be running. After
-  // this, the program must call Group::add() or Group::add_learner() at the leader of each group.
+  // this, the application must call Group::add() or Group::add_learner() at the leader of each
+  // group.
   kJoin,
 };
 
-// Files in PEM format, with which nodes prove their identity to each other and encrypt their
-// connections. `quorate cert create` creates them. A node loads them again when they change.
+// PEM files for mutual TLS between nodes. `quorate cert create` creates them, and a node reloads
+// them when they change.
 struct TlsFiles {
   std::string certificate = {};  // must contain the host of the node's `address`
   std::string key = {};
@@ -86,11 +87,10 @@ struct GroupOptions {
 
 // Conditions for one request.
 struct RequestOptions {
-  // The request ends after this time at the latest. A read that times out is refused. The outcome
-  // of any other request that times out is unknown. This option replaces
-  // NodeOptions::request_timeout.
+  // The request's timeout. A read that times out is refused; any other request that times out has
+  // an unknown outcome. Overrides NodeOptions::request_timeout.
   std::optional<std::chrono::milliseconds> timeout = {};
-  // A stop request on this token ends the request immediately. A read is then refused as
+  // A stop request on this token cancels the request immediately. A read is then refused as
   // Refusal::kCancelled. A command that may have reached the log has an unknown outcome.
   std::stop_token cancel = {};
   // If this is not 0, the request is refused unless this node leads in this term. Pass the term of
@@ -102,14 +102,14 @@ struct RequestOptions {
   // The read waits until this node has applied this entry. To read its own write at any member, a
   // client passes the index in the Outcome::position of this write.
   Index min_index = {};
-  // The read sees every write that was acknowledged at least this long ago. The node answers
-  // without asking the leader, if an earlier read with this option has asked it within this time.
+  // The read sees every write that was acknowledged at least this long ago. The node doesn't
+  // contact the leader if an earlier read with this option did so within this time.
   std::optional<std::chrono::milliseconds> max_staleness = {};
 
   // ---- Only for commands
 
   // The command is refused as Refusal::kNeedsUpgrade until all members except witnesses have this
-  // StateMachine::version(). Afterwards, older programs cannot run the group any more. Typed
+  // StateMachine::version(). After that, older binaries can no longer run the group. Typed
   // commands declare their version themselves (docs/library/upgrades.md).
   std::uint32_t min_version = 0;
 
@@ -125,7 +125,7 @@ struct RequestOptions {
 struct ClientCall {
   std::string_view client;  // the common name in the client's certificate
   GroupId group;
-  // The command or query, and its type. Both are null for a request of the tool `quorate members`.
+  // The command or query, and its type. Both are null for a request from `quorate members`.
   const void* command = nullptr;
   const std::type_info* type = nullptr;
 
@@ -137,12 +137,12 @@ struct ClientCall {
   }
 };
 
-// The port for clients of typed state machines (client.h), and for the tool `quorate members`. It
+// The port for clients of typed state machines (client.h), and for `quorate members`. It
 // is experimental, so a minor release may change it (docs/reference/stability.md).
 struct ClientPortOptions {
   // The address to listen on, such as `0.0.0.0:5001`. By default, there is no such port.
   std::string address = {};
-  // Use a different CA than in NodeOptions::tls. Otherwise, each client could pose as a node.
+  // Use a different CA than in NodeOptions::tls. Otherwise, any client could impersonate a node.
   TlsFiles tls = {};
   // If true, each client may list and change the members of all groups, with `quorate members`.
   bool manage_members = false;
@@ -163,34 +163,34 @@ struct NodeOptions {
   // The address at which other nodes reach this one, `host:port`. The node also listens there, or
   // on all interfaces if the host is a name. `listen` overrides this.
   std::string address;
-  // The first members of the cluster: the same list on each node, in any order. Nodes with
-  // different lists refuse each other. After the first start, the replicated configuration
+  // The initial members of the cluster: the same list on each node, in any order. Nodes with
+  // different lists reject each other. After the first start, the replicated configuration
   // determines the members, and this list only helps to find them.
   std::vector<Member> members;
   Start start = Start::kRestart;
 
-  // ---- The defaults of the following options suit most programs
+  // ---- The defaults of the following options suit most applications
 
-  // The id of this node. 0 stands for the id in the directory. At the first start, it stands for
-  // the id of the member in `members` that has this `address`.
+  // The id of this node. 0 means the ID stored in the directory or, on the first start, the ID of
+  // the member in `members` that has this `address`.
   NodeId id = {};
   // The address to listen on, if not `address`. For example `0.0.0.0:4001`, or an address behind
   // NAT.
   std::string listen = {};
-  // The name of the cluster. Nodes of clusters with different names refuse each other.
+  // The name of the cluster. Nodes with different cluster names reject each other.
   std::string cluster = "quorate";
   // If these files are set, the node talks only to nodes whose certificate a trusted CA has signed.
-  // Set them on all nodes of a cluster, or on none. Without them, every program that can reach the
-  // port of a node can read and change its data.
+  // Set them on all nodes of a cluster, or on none. Without them, anyone who can reach a node's
+  // port can read and change its data.
   TlsFiles tls = {};
   ClientPortOptions client_port = {};
   // The groups that this node creates at its first start, or joins with Start::kJoin.
   // Node::create() creates more groups.
   std::vector<GroupId> groups = {kFirstGroup};
-  // A folder with existing data, from which the first of `groups` starts in a new cluster: a backup
-  // (Group::backup), or any files that StateMachine::restore() accepts. All first members,
-  // including witnesses, need the same files, or they refuse each other. The node copies the files,
-  // and never changes the folder. Once the group exists, this option is ignored.
+  // A directory with existing data, from which the first of `groups` starts in a new cluster: a
+  // backup (Group::backup), or any files that StateMachine::restore() accepts. All initial members,
+  // including witnesses, need the same files, or they reject each other. The node copies the files
+  // and never modifies the originals. Once the group exists, this option is ignored.
   std::string initial_snapshot = {};
 
   std::chrono::milliseconds heartbeat_interval{50};
@@ -199,8 +199,9 @@ struct NodeOptions {
   // succeed if round trips and disk writes take longer than this timeout, but then a short delay
   // can cause an unnecessary election.
   std::chrono::milliseconds election_timeout{250};
-  // A leader hands over if its disk, network or CPU is so slow that the other members would commit
-  // much faster without it. If this is false, it hands over only if it commits nothing at all.
+  // A leader hands over leadership if its disk, network or CPU is so slow that the other members
+  // would commit much faster without it. If this is false, it hands over only if it can't commit at
+  // all.
   bool slow_leader_handover = true;
   // The maximum time that a request waits for other members. After this time, the outcome of a
   // command is unknown, and a read is refused. Work on this node has no time limit: a committed
@@ -212,11 +213,11 @@ struct NodeOptions {
   // Enables ReadKind::kLease. Requires: the clocks of all members run at the same speed, to within
   // 10 %, and all members have the same `election_timeout`.
   bool lease_reads = false;
-  // If true, a node that does not lead forwards commands to the leader. It answers the client when
-  // its own state machine has applied the command. If no leader is known, commands and linearizable
-  // reads wait, but not longer than `request_timeout`. If the connection to the leader breaks, the
-  // outcome of a forwarded command is unknown: this node does not send it again, so that it takes
-  // effect at most once. Forwarded commands keep their order (Group::propose).
+  // If true, a node that does not lead forwards commands to the leader. It completes the request
+  // when its own state machine has applied the command. If no leader is known, commands and
+  // linearizable reads wait, but not longer than `request_timeout`. If the connection to the leader
+  // breaks, the outcome of a forwarded command is unknown: this node does not send it again, so
+  // that it takes effect at most once. Forwarded commands keep their order (Group::propose).
   //
   // If false, a node that does not lead refuses commands, and Outcome::leader names the leader.
   bool forward = true;
@@ -240,32 +241,33 @@ struct NodeOptions {
   // doubles N. State machines without a hash are not compared. If N was set for such a state
   // machine, the node reports NodeEvent::kNote.
   std::optional<std::uint64_t> compare_every = {};
-  // The node takes a snapshot of a group after it has applied commands of this total size, or up to
-  // a quarter more, so that the members take their snapshots at different times. `log_bytes` can
-  // cause earlier snapshots. With 0, the node flushes the state machine instead, and deletes a
-  // snapshot soon after the backup, import or transfer that has needed it.
+  // How many bytes of commands a group applies between snapshots. Up to 25% jitter is added so that
+  // members don't all snapshot at the same time, and `log_bytes` can trigger a snapshot earlier. 0
+  // disables periodic snapshots: the node flushes the state machine instead and keeps a snapshot
+  // only briefly, for a backup, import or transfer.
   std::uint64_t snapshot_after_bytes = std::uint64_t{64} << 20U;
   // The maximum rate at which this node fetches snapshots from other members, for all groups
   // together. 0 disables the limit.
   std::uint64_t snapshot_bytes_per_second = 0;
-  // The memory for the newest entries of all groups together. The groups that have been idle
-  // longest lose their entries first. One group keeps at most 8 MiB of committed entries.
+  // The size of the in-memory cache of recent log entries, shared by all groups. The entries of the
+  // least recently active groups are evicted first. One group keeps at most 8 MiB of committed
+  // entries.
   std::uint64_t cache_bytes = std::uint64_t{32} << 20U;
-  // The disk space for the log of all groups together. A member that returns needs no snapshot if
-  // the writes that it has missed fit into three quarters of it. The groups with older entries take
-  // snapshots or flush, and then delete these entries. The log never deletes entries that a
-  // recovery needs, so it can exceed this size (docs/library/operate.md). It has room for at least
-  // four segments. 0 stands for four times the largest `snapshot_after_bytes`, but at least 256
-  // MiB.
+  // The target size of the write-ahead log, shared by all groups. A member that was down can catch
+  // up without a snapshot if the writes it missed fit into three quarters of this size. Groups with
+  // older entries snapshot or flush so that those entries can be deleted. Entries needed for
+  // recovery are never deleted, so the log can exceed this size (docs/library/operate.md). The
+  // minimum is four segments. 0 means four times the largest `snapshot_after_bytes`, but at least
+  // 256 MiB.
   std::uint64_t log_bytes = 0;
-  // The size of the files that contain the log. At most 1 GiB.
+  // The size of each write-ahead log segment file. At most 1 GiB.
   std::uint32_t segment_bytes = std::uint32_t{16} << 20U;
   // The maximum number of pending requests. Further requests are refused as Refusal::kBusy.
   std::size_t max_waiting_requests = 65536;
   // The number of groups that can apply commands and answer queries at the same time, at most 256.
-  // With more than one, a slow group delays no other group while a thread is free, but data that
-  // the state machines or callbacks of different groups share needs a lock (state_machine.h). A
-  // node with one group gains nothing, and each request takes a little longer.
+  // With more than one, a slow group doesn't delay other groups while a thread is free, but data
+  // that the state machines or callbacks of different groups share needs a lock (state_machine.h).
+  // A node with one group gains nothing, and each request takes a little longer.
   std::size_t apply_threads = 1;
 
   // Options for individual groups, including groups that Node::create() creates later.
@@ -277,14 +279,14 @@ struct NodeOptions {
 
 // Returns the options for a command line of this form, or an error that explains the form:
 //
-//     PROGRAM DIRECTORY ADDRESS [--new [--from FOLDER] | --join ID] [--listen ADDRESS]
-//             [--tls FOLDER NAME] [--clients ADDRESS [--client-tls FOLDER NAME] [--manage]]
+//     PROGRAM DIRECTORY ADDRESS [--new [--from DIR] | --join ID] [--listen ADDRESS]
+//             [--tls DIR NAME] [--clients ADDRESS [--client-tls DIR NAME] [--manage]]
 //             MEMBER...
 //
 // A member is `ID=ADDRESS`, or only an address, whose id is its position in the list, from 1.
 // `--new` stands for Start::kNewCluster, and `--join` for Start::kJoin with this id. `--from` sets
 // `initial_snapshot`. `--tls` and `--client-tls` use the files that
-// `quorate cert create NAME --dir FOLDER` has created. `--manage` sets
+// `quorate cert create NAME --dir DIR` created. `--manage` sets
 // `client_port.manage_members`.
 QUORATE_API Result<NodeOptions> options_from_arguments(int count, const char* const* arguments);
 

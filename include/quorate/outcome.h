@@ -39,7 +39,7 @@ enum class Refusal : std::uint8_t {
   kInternalError,  // this node no longer takes part in the group, because of a bug in Quorate
   kRejected,       // the state machine has rejected the command; see Outcome::rejected_as()
   kForbidden,      // this client may not send the command (ClientPortOptions::authorize)
-  kNeedsUpgrade,   // a member lacks the version that the request needs; Outcome::detail names it
+  kNeedsUpgrade,   // a member's version is too old for the request; Outcome::detail names it
   kSuperseded,     // the leader changed, and another entry was committed in the command's place
   kCancelled,      // RequestOptions::cancel ended the request before it could take effect
   kIo,             // a snapshot, a backup or another file couldn't be written; see Outcome::detail
@@ -47,7 +47,7 @@ enum class Refusal : std::uint8_t {
 };
 QUORATE_API const char* describe(Refusal refusal);
 
-// The answer to a request.
+// The result of a request.
 struct Outcome {
   OutcomeStatus status = OutcomeStatus::kUnknown;
   LogPosition position;  // of the command, or of the last entry that a read or a snapshot contains

@@ -13,7 +13,7 @@
 
 namespace quorate {
 
-// The kind of an error, for programs that react to it.
+// The kind of an error, for applications that react to it.
 enum class ErrorCode {
   kInvalid,      // an argument or an input is invalid; the message names the field
   kNotFound,     // something does not exist
@@ -27,7 +27,7 @@ QUORATE_API const char* describe(ErrorCode code);
 // The reason why something failed.
 struct Error {
   ErrorCode code = ErrorCode::kInvalid;
-  std::string message;  // for people: what happened, to which thing, and what to do
+  std::string message;  // human-readable: what happened and what to do
   // If a state machine has rejected a command: the reason that it has passed to Rejected, if any.
   std::optional<int> reason = {};
 };

@@ -1,6 +1,6 @@
 // Sessions: each command of a client takes effect exactly once, however often the client sends it.
 //
-// A client that received no answer does not know whether its command took effect. With a session,
+// A client that received no response does not know whether its command took effect. With a session,
 // it sends the same bytes again, to the current leader, and receives the result of the first
 // execution.
 //
@@ -13,9 +13,10 @@
 //     auto add = session.value().command("1");
 //     auto sum = session.value().result(add.sequence, result_of(add.bytes));
 //
-// This session ends if the group executes 100,000 other commands after the last one of the session.
-// All members count the same commands, so they need no clock. After the end of a session, the group
-// refuses its commands. The client then cannot find out whether they were executed before.
+// This session expires if the group executes 100,000 other commands after the last one of the
+// session. All members count the same commands, so they need no clock. The group refuses the
+// commands of an expired session. The client then cannot find out whether they were executed
+// before.
 #pragma once
 
 #include <cstdint>
@@ -71,9 +72,9 @@ class QUORATE_API Sessions {
   std::shared_ptr<State> state_;  // never shared; std::unique_ptr would compile more slowly
 };
 
-// The client's side of a session. It numbers the commands, so that the group recognizes repeated
-// ones. There must be only one object for each session, so it cannot be copied. Threads can share
-// the object if a lock protects it. They need not hold the lock while they wait for a result.
+// The client's side of a session. It numbers the commands, so that the group recognizes duplicates.
+// There must be only one object for each session, so it cannot be copied. Threads can share the
+// object if a lock protects it. They need not hold the lock while they wait for a result.
 class QUORATE_API Session {
  public:
   // Moves the session. The group refuses all commands that `other` creates afterwards.
@@ -83,7 +84,7 @@ class QUORATE_API Session {
   Session& operator=(const Session&) = delete;
   ~Session() = default;
 
-  // Returns the command that opens a session. The session ends if the group executes `lifetime`
+  // Returns the command that opens a session. The session expires if the group executes `lifetime`
   // other commands after the last one of the session, or earlier if 65,536 sessions are open.
   // Requires: `lifetime` is at least 1. A command that is sent twice opens two sessions.
   static std::string open_command(std::uint64_t lifetime);
@@ -111,17 +112,17 @@ class QUORATE_API Session {
   // After such an error, the group will not execute the command any more. If the session has ended,
   // it may already have executed the command before.
   Result<std::string> result(std::uint64_t sequence, std::string_view result);
-  // Gives up a command: the client does not send it again, and does not need its result. The
+  // Abandons a command: the client won't resend it and doesn't need its result. The
   // command may have taken effect. Without this call, the group would keep the results of all later
   // commands, and would refuse new commands after 1,024 results.
   void give_up(std::uint64_t sequence);
 
   // Returns the session as bytes, for a client that continues after a restart. Before the client
   // sends a command, it must write these bytes and the command to its disk. Otherwise, a command
-  // after the restart could get the same number, and the group would take it for a repetition.
+  // after the restart could get the same number, and the group would treat it as a duplicate.
   [[nodiscard]] std::string save() const;
   // Restores a saved session, or returns an error if the bytes are invalid. The client must then
-  // send all commands without a result again, or give them up.
+  // resend or abandon all commands that have no result.
   static Result<Session> load(std::string_view saved);
 
   // Returns the command that closes the session. Commands that have no result yet are refused

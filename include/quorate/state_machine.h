@@ -7,11 +7,11 @@
 // calls the state machine. Successive calls may come from different threads.
 //
 // Data that the state machines of several groups share needs a lock, because their calls can
-// overlap. Only if NodeOptions::apply_threads is 1, which is the default, the node makes these
-// calls one at a time for all groups: apply(), snapshot(), hash(), begin_hash(), and queries. The
-// calls that may take seconds always run beside those of other groups, so that they delay only
-// their own group: the constructor, open(), restore(), persisted(), flush(), the destructor, and
-// the two returned functions.
+// overlap. If NodeOptions::apply_threads is 1 (the default), the node serializes the following
+// calls across all groups: apply(), snapshot(), hash(), begin_hash(), and queries. The calls that
+// may take seconds always run concurrently with other groups, so that they delay only their own
+// group: the constructor, open(), restore(), persisted(), flush(), the destructor, and the two
+// returned functions.
 //
 // If a function returns an error or throws, this node no longer takes part in the group, and the
 // other members and the node's other groups continue. There are two exceptions. If apply() fails at
@@ -49,7 +49,7 @@ struct Command {
 class QUORATE_API Rejected : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;
-  // `reason` is a value of the program's own enum. The proposer tests it with
+  // `reason` is a value of the application's own enum. The proposer tests it with
   // Outcome::rejected_as().
   template <class Enum>
     requires std::is_enum_v<Enum>
@@ -99,8 +99,8 @@ class QUORATE_API StateMachine {
 
   // Begins a snapshot of the current state. This call does only what must happen before the next
   // command, such as creating hard links or copying a small state. The returned function then
-  // writes the files into `folder`, which exists and is empty. It may create subfolders and hard
-  // links, but no symbolic links. The node syncs the files.
+  // writes the files into `folder`, which exists and is empty. It may create subdirectories and
+  // hard links, but no symbolic links. The node syncs the files.
   //
   // Here and in restore(), `folder` begins with /proc/PID/fd, so that a later mount cannot redirect
   // it. Child processes can use it, too. Do not store it: it is valid only while the node is open.
@@ -108,7 +108,7 @@ class QUORATE_API StateMachine {
   // Returns true if the files that snapshot() hard-links never change afterwards. The node then
   // neither reads nor syncs the files that the previous snapshot already contains, and the state
   // machine need not verify them again. These files are in `before/files`, next to the new
-  // snapshot's folder, while the function that snapshot() has returned runs.
+  // snapshot's directory, while the function that snapshot() has returned runs.
   [[nodiscard]] virtual bool snapshot_links_are_final() const { return false; }
   // Replaces the state with a snapshot, and stores `position` with the new state. `folder` contains
   // the files of the snapshot, which this function may move away. If the files are damaged, it

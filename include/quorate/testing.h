@@ -13,7 +13,7 @@
 //
 // The state machine is typed (typed.h), or derives from MemoryMachine. docs/library/testing.md
 // lists the checks. Functions throw std::invalid_argument if the test itself has a mistake. If the
-// program aborts or crashes during a simulation, it first prints the seed and the steps.
+// process aborts or crashes during a simulation, it first prints the seed and the steps.
 #pragma once
 
 #include <chrono>
@@ -103,7 +103,7 @@ class ClusterBase {
   // Adds a voter with an empty disk and the tested version, and returns its id. Requires: a
   // majority is running.
   NodeId add_member();
-  // Removes a member, and stops it for good. Requires: a majority is running.
+  // Removes a member and stops it permanently. Requires: a majority is running.
   void remove_member(NodeId member);
   // Restarts a member with the tested version.
   void upgrade(NodeId member);
@@ -118,7 +118,7 @@ class ClusterBase {
   NodeId leader();
   // Returns the status of a running member.
   GroupStatus status(NodeId member);
-  // Writes the run so far as a page for a browser.
+  // Writes the run so far as an HTML report.
   Result<void> save_timeline(const std::string& path) const;
 
  protected:
@@ -255,7 +255,7 @@ struct [[nodiscard]] Report {
 
 namespace quorate::detail {
 
-// A RandomTest without the types of the program.
+// A RandomTest without the types of the application.
 struct RandomSetup {
   // A generator of commands, and how often it is chosen.
   struct Generator {

@@ -43,7 +43,7 @@ namespace quorate {
 // so new commands belong at the end.
 template <class... Command>
 struct Commands {};
-// Replaces a command that the program no longer uses in the list of Commands, so that the later
+// Replaces a command that the application no longer uses in the list of Commands, so that the later
 // commands keep their positions.
 struct RemovedCommand {};
 
@@ -65,7 +65,7 @@ class Timers {
   operator Timestamp() const { return now(); }  // NOLINT(google-explicit-constructor)
 
   // Starts a timer. After the delay, all members apply `command` once, at the same position in the
-  // log. Timers survive restarts and changes of the leader. The result of the command is dropped.
+  // log. Timers survive restarts and leader changes. The result of the command is dropped.
   // A delay that is too long for a Duration, such as milliseconds::max(), never expires.
   template <class Rep, class Period, class Command>
   TimerId start(std::chrono::duration<Rep, Period> delay, const Command& command) {
@@ -87,8 +87,8 @@ class Timers {
 };
 
 // Creates a StateMachine for Node::open() or for the conformance suite. The constructor of
-// `Machine` receives the arguments. Do not pass `Base`: it only saves compile time in programs that
-// do not call this function.
+// `Machine` receives the arguments. Do not pass `Base`: it only saves compile time in applications
+// that do not call this function.
 template <class Machine, class Base = MemoryMachine, class... Argument>
 std::unique_ptr<Base> typed_machine(const Argument&... arguments) {
   if constexpr (detail::is_valid_machine<Machine>() &&
@@ -108,7 +108,7 @@ std::string encode_command(const Command& command, Timestamp time = {}) {
   return bytes;
 }
 
-// A handle for a group with a typed state machine. It can be copied, and used by any thread.
+// A handle for a group with a typed state machine. It is copyable and thread-safe.
 template <class Machine>
 class Replicated {
  public:
@@ -167,7 +167,7 @@ class Replicated {
 
   // Waits until the result of `query` differs from `known`, and returns this result as a Future of
   // a Response. The query is a command with a const apply(), or an argument of read(). The wait
-  // continues across changes of the leader. Group::read_until() describes the options.
+  // continues across leader changes. Group::read_until() describes the options.
   template <class Query>
   auto wait_for_change(Query query, const detail::ValueOf<Machine, Query>& known,
                        const RequestOptions& options = {}) const {

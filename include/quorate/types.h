@@ -1,5 +1,5 @@
 // Types for terms, indexes and ids. All of them are 64-bit numbers, but each has a type of its own,
-// so that a program that confuses them does not compile.
+// so that an application that confuses them does not compile.
 #pragma once
 
 #include <compare>

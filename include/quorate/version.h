@@ -1,5 +1,5 @@
-// The version of these headers, and of the library. Node::open() compares the two, because a
-// program cannot use a library with another memory layout. The build also reads this file.
+// The version of these headers, and of the library. Node::open() compares the two, because an
+// application cannot use a library with a different memory layout. The build also reads this file.
 #pragma once
 
 #include <string>
@@ -19,7 +19,7 @@ struct Version {
 
 inline constexpr Version kHeaderVersion{.major = 0, .minor = 1, .patch = 0};
 
-// Returns the version of the library that the program runs with.
+// Returns the version of the library that the application runs with.
 QUORATE_API Version library_version();
 QUORATE_API std::string describe(const Version& version);  // `0.1.0`
 

@@ -1,5 +1,5 @@
 // The part of the C interface that cores and nodes share: the version, results and errors.
-// Programs include quorate/c.h, which has the rules for all functions.
+// Applications include quorate/c.h, which has the rules for all functions.
 #ifndef QUORATE_C_COMMON_H
 #define QUORATE_C_COMMON_H
 
@@ -44,7 +44,7 @@ typedef enum quorate_status QUORATE_C_ENUM {
   // The core or node does not exist: the handle is 0 or another invalid number, or was destroyed or
   // closed.
   QUORATE_BAD_HANDLE = 2,
-  // The program was compiled with the header of another version. Compile it again.
+  // The application was compiled with the header of another version. Compile it again.
   QUORATE_VERSION_MISMATCH = 3,
   // A message, a persisted state or a snapshot is damaged.
   QUORATE_CORRUPT = 4,
@@ -73,7 +73,7 @@ typedef enum quorate_status QUORATE_C_ENUM {
   QUORATE_IN_CALLBACK = 14,
   // The state machine has rejected the command with quorate_reject().
   QUORATE_REJECTED = 15,
-  // A member lacks the version that the request needs. The error message names the member.
+  // A member's version is too old for the request. The error message names the member.
   QUORATE_NEEDS_UPGRADE = 16,
   // The node has stopped, or its state machine has failed. The request has no effect.
   QUORATE_UNAVAILABLE = 17

@@ -1,18 +1,18 @@
 // The C interface of the core. It is experimental: a minor release may change or remove it, and its
-// formats. Programs include quorate/c.h, which has the rules for all functions.
+// formats. Applications include quorate/c.h, which has the rules for all functions.
 //
 // A `quorate_core` is one member of one Raft group. It has no threads, clocks, callbacks, files or
-// sockets. The program reports events to it, which changes only memory. Then quorate_core_take()
-// returns the output for all events since the previous `take`, so that a burst of proposals shares
-// one write and one message to each peer. The output has three steps, whose order is essential for
-// safety:
+// sockets. The application reports events to it, which changes only memory. Then
+// quorate_core_take() returns the output for all events since the previous `take`, so that a burst
+// of proposals shares one write and one message to each peer. The output has three steps, whose
+// order is essential for safety:
 //
 //     1. persist   output->state, and output->snapshot with it, before anything else happens
 //     2. send      output->messages
 //     3. apply     output->applies, in order
 //
 // `take` assumes that step 1 succeeds. If step 1 fails, do not send or apply anything, and destroy
-// the core. The program can create it again from the state that was persisted before. A crash
+// the core. The application can create it again from the state that was persisted before. A crash
 // between two of the steps loses nothing.
 #ifndef QUORATE_C_CORE_H
 #define QUORATE_C_CORE_H
@@ -46,7 +46,8 @@ typedef struct quorate_core_config {
   uint64_t id;  // the id of this member; not 0, and never reused for another machine or disk
   // All members of the group. Each is a voter. The list must be the same for each member, except
   // that it may omit the member itself. It can be NULL if there is a persisted state, which
-  // contains the list. If the program sets `peers` and `state`, both must contain the same members.
+  // contains the list. If the application sets `peers` and `state`, both must contain the same
+  // members.
   const uint64_t* peers;
   size_t peer_count;
 
@@ -110,7 +111,7 @@ typedef struct quorate_core_config {
   uint64_t applied;
 } quorate_core_config;
 
-// Sets the defaults, `version` and `size`. Programs call quorate_core_config_init() instead.
+// Sets the defaults, `version` and `size`. Applications call quorate_core_config_init() instead.
 QUORATE_C_API quorate_status quorate_core_config_defaults(quorate_core_config* config,
                                                           uint32_t version, size_t size);
 static inline quorate_status quorate_core_config_init(quorate_core_config* config) {
@@ -119,21 +120,21 @@ static inline quorate_status quorate_core_config_init(quorate_core_config* confi
 
 // Creates a core, and stores its handle in `*core`. A new member starts as a follower with an empty
 // log. A member with a persisted state continues from this state. Before the first `take`, the
-// program must restore `snapshot`, if there is one, in its state machine. `take` then returns all
-// entries after the snapshot.
+// application must restore `snapshot`, if there is one, in its state machine. `take` then returns
+// all entries after the snapshot.
 //
 // Returns QUORATE_INVALID if a field is invalid. Returns QUORATE_CORRUPT if the state or the
 // snapshot is damaged, or if they do not belong together.
 QUORATE_C_API quorate_status quorate_core_create(const quorate_core_config* config,
                                                  quorate_core* core, quorate_error* error);
 
-// Destroys a core, but not its outputs, and not what the program has persisted. Does nothing if
+// Destroys a core, but not its outputs, and not what the application has persisted. Does nothing if
 // the handle is 0.
 QUORATE_C_API quorate_status quorate_core_destroy(quorate_core core, quorate_error* error);
 
 // ---- Events
 
-// Reports that time has passed. The program must call this function when the deadline has been
+// Reports that time has passed. The application must call this function when the deadline has been
 // reached, and may call it at any other time.
 QUORATE_C_API quorate_status quorate_core_tick(quorate_core core, uint64_t now,
                                                quorate_error* error);
@@ -142,14 +143,14 @@ QUORATE_C_API quorate_status quorate_core_tick(quorate_core core, uint64_t now,
 // at the sender. Messages may be lost, delayed, duplicated and reordered.
 //
 // If the message is a request, the next `take` returns exactly one answer to it. The field
-// `answers` of this answer equals the number that this call stores in `*request`. A program with
-// remote procedure calls returns the answer as the reply. A program that only has messages sends
-// the answer like any other message. If the message is not a request, `*request` is 0. `request`
-// may be NULL.
+// `answers` of this answer equals the number that this call stores in `*request`. An application
+// with remote procedure calls returns the answer as the reply. An application that only has
+// messages sends the answer like any other message. If the message is not a request, `*request` is
+// 0. `request` may be NULL.
 //
 // Returns QUORATE_CORRUPT if the bytes are damaged, and QUORATE_INVALID if they are not a valid
 // message. In both cases, nothing changes and there is no answer. The core identifies members only
-// by their ids, so the program must not mix the messages of different groups.
+// by their ids, so the application must not mix the messages of different groups.
 QUORATE_C_API quorate_status quorate_core_step(quorate_core core, uint64_t now, uint64_t from,
                                                const void* bytes, size_t size, uint64_t* request,
                                                quorate_error* error);
@@ -170,8 +171,8 @@ QUORATE_C_API quorate_status quorate_core_propose(quorate_core core, uint64_t no
 
 // Reports a snapshot. `bytes` are the whole state of the state machine after it has applied
 // `index`, which `take` must have returned before. The core then deletes earlier entries from its
-// log. The next `take` returns the snapshot, so that the program persists it. Members that lag too
-// far behind receive it. If the core already has a snapshot at this or a later index, this call
+// log. The next `take` returns the snapshot, so that the application persists it. Members that lag
+// too far behind receive it. If the core already has a snapshot at this or a later index, this call
 // does nothing and returns QUORATE_OK.
 QUORATE_C_API quorate_status quorate_core_snapshot(quorate_core core, uint64_t index,
                                                    const void* bytes, size_t size,
@@ -214,7 +215,7 @@ typedef struct quorate_apply {
   size_t size;
 } quorate_apply;
 
-// The output of a core: three steps, which the program must do in this order.
+// The output of a core: three steps, which the application must do in this order.
 typedef struct quorate_output {
   // ---- 1. Persist, before anything is sent or applied
   // The new state, which replaces the previous one. NULL if it has not changed. Each entry takes at
@@ -239,14 +240,14 @@ typedef struct quorate_output {
   const quorate_apply* applies;
   size_t apply_count;
 
-  // The time at which the core needs a tick, unless the program reports another event before.
+  // The time at which the core needs a tick, unless the application reports another event before.
   // QUORATE_NEVER if the core needs none.
   uint64_t deadline;
 } quorate_output;
 
-// Returns what the program must do after the events since the previous `take`. If the last event
-// was reported at or after the deadline, `take` includes a tick. If there is nothing to do, all
-// fields of the output except the deadline are NULL and 0. The caller frees the output.
+// Returns what the application must do after the events since the previous `take`. If the last
+// event was reported at or after the deadline, `take` includes a tick. If there is nothing to do,
+// all fields of the output except the deadline are NULL and 0. The caller frees the output.
 QUORATE_C_API quorate_status quorate_core_take(quorate_core core, quorate_output** output,
                                                quorate_error* error);
 // Frees an output. `output` may be NULL.
@@ -272,7 +273,8 @@ QUORATE_C_API quorate_status quorate_core_state(quorate_core core, quorate_state
                                                 quorate_error* error);
 
 // Returns the time at which the core needs a tick: the deadline of the last `take`. If an event was
-// reported since then, returns the time of that event, because the program must call `take` now.
+// reported since then, returns the time of that event, because the application must call `take`
+// now.
 QUORATE_C_API quorate_status quorate_core_deadline(quorate_core core, uint64_t* deadline,
                                                    quorate_error* error);
 

@@ -1,4 +1,4 @@
-// The C interface of a node. Programs include quorate/c.h, which has the rules for all
+// The C interface of a node. Applications include quorate/c.h, which has the rules for all
 // functions.
 //
 // A node's acknowledged commands survive the loss of any minority of the members, and a crash or
@@ -41,7 +41,7 @@ typedef struct quorate_sink {
 // added all its results.
 QUORATE_C_API quorate_status quorate_put(quorate_sink sink, const void* bytes, size_t size);
 // Rejects a command: adds an error to the results of `apply`, in place of the command's result. The
-// program that has proposed the command receives QUORATE_REJECTED and the reason.
+// application that has proposed the command receives QUORATE_REJECTED and the reason.
 QUORATE_C_API quorate_status quorate_reject(quorate_sink sink, const char* reason);
 // Sets the reason for the function's failure. A later text replaces an earlier one.
 QUORATE_C_API quorate_status quorate_set_error(quorate_sink sink, const char* text);
@@ -106,10 +106,10 @@ typedef void (*quorate_failure)(void* context, const char* check, const char* se
 
 // Tests a state machine, as conformance::check_state_machine() does. Link with quorate::testing.
 // `commands` are at least four commands of every kind, in an order that makes sense. Only their
-// `bytes` and `size` are used. `scratch` is a folder for temporary files. The state machine is
+// `bytes` and `size` are used. `scratch` is a directory for temporary files. The state machine is
 // opened several times for the groups 1, 2 and so on, and must keep any files of the group G in the
-// existing folder `SCRATCH/suite/G`. Returns QUORATE_INVALID if a check has failed. The error then
-// describes the first failed check, and `failed`, which may be NULL, receives each of them.
+// existing directory `SCRATCH/suite/G`. Returns QUORATE_INVALID if a check has failed. The error
+// then describes the first failed check, and `failed`, which may be NULL, receives each of them.
 QUORATE_C_API quorate_status quorate_check_machine(const quorate_machine* machine,
                                                    const quorate_command* commands, size_t count,
                                                    const char* scratch, quorate_failure failed,
@@ -149,7 +149,7 @@ typedef enum quorate_event_kind QUORATE_C_ENUM {
   QUORATE_EVENT_DISK_FULL = 10,          // proposals are refused until the disk has space
   QUORATE_EVENT_DISK_HAS_SPACE = 11,     // the disk has space again
   QUORATE_EVENT_DISK_FAILED = 12,        // this node no longer takes part in any group
-  QUORATE_EVENT_STATE_MACHINE_FAILED = 13,  // `text` has the reason and the remedy
+  QUORATE_EVENT_STATE_MACHINE_FAILED = 13,  // `text` has the reason and the fix
   QUORATE_EVENT_INTERNAL_ERROR = 14,        // a bug in Quorate stopped the group on this node
   QUORATE_EVENT_DIVERGED = 15,              // `node` and this node have different states
   QUORATE_EVENT_NOTE = 16,                  // other information for an operator
@@ -159,7 +159,7 @@ typedef enum quorate_event_kind QUORATE_C_ENUM {
   QUORATE_EVENT_AWAKE = 20,                 // the group is no longer quiescent
   QUORATE_EVENT_SLOW_LEADER = 21,           // `node` has handed over, because the others are faster
   QUORATE_EVENT_STALLED = 22,               // the state machine hangs, or is too slow
-  QUORATE_EVENT_CAUGHT_UP = 23              // the state machine keeps up again
+  QUORATE_EVENT_CAUGHT_UP = 23              // the state machine has caught up
 } quorate_event_kind;
 
 // Reports what happens inside a node, for logs, metrics and alerts.
@@ -170,7 +170,7 @@ typedef struct quorate_event {
   uint64_t node;
   uint64_t term;
   uint64_t index;    // for QUORATE_EVENT_DIVERGED: the first entry after which the states differed
-  const char* text;  // a description for people; valid until the callback returns
+  const char* text;  // a human-readable description; valid until the callback returns
 } quorate_event;
 
 // The configuration of a node. Call quorate_node_config_init() first. For a time, a size or a
@@ -212,8 +212,7 @@ typedef struct quorate_node_config {
   uint64_t snapshot_after_bytes;  // default: 64 MiB of commands; QUORATE_NEVER: only on request
   uint32_t segment_bytes;         // default: 16 MiB; the size of a file of the log, at most 1 GiB
   uint32_t max_waiting_requests;  // default: 65536; more requests are refused with QUORATE_BUSY
-  // Files in PEM format. If they are set, nodes prove their identity to each other and encrypt
-  // their connections. Set them on all nodes of a cluster, or on none.
+  // PEM files for mutual TLS between nodes. Set them on all nodes of a cluster, or on none.
   const char* tls_certificate;  // must contain the host of `address`
   const char* tls_key;
   const char* tls_trusted_ca;  // the CAs that have signed the certificates of the other nodes
@@ -222,18 +221,18 @@ typedef struct quorate_node_config {
   // block. May be NULL.
   void (*on_event)(void* context, const quorate_event* event);
   void* event_context;
-  // A folder with a backup or other data, from which the first group of a new cluster starts. All
-  // first members need the same files (docs/library/backups.md). A restart ignores this field.
+  // A directory with a backup or other data, from which the first group of a new cluster starts.
+  // All first members need the same files (docs/library/backups.md). A restart ignores this field.
   const char* initial_snapshot;
   uint64_t cache_bytes;  // default: 32 MiB; the memory for the newest entries of all groups
   uint64_t log_bytes;    // default: 256 MiB or more; the disk space for the log of all groups
   // By default, a leader hands over if the others would commit much faster without it. With 1, it
-  // does so only if it commits nothing at all.
+  // does so only if it can't commit at all.
   uint64_t keep_slow_leader;
 } quorate_node_config;
 
-// Sets `version` and `size`, and all other fields to 0. Programs call quorate_node_config_init()
-// instead.
+// Sets `version` and `size`, and all other fields to 0. Applications call
+// quorate_node_config_init() instead.
 QUORATE_C_API quorate_status quorate_node_config_defaults(quorate_node_config* config,
                                                           uint32_t version, size_t size);
 static inline quorate_status quorate_node_config_init(quorate_node_config* config) {
@@ -246,7 +245,7 @@ static inline quorate_status quorate_node_config_init(quorate_node_config* confi
 QUORATE_C_API quorate_status quorate_node_open(const quorate_node_config* config,
                                                quorate_node* node, quorate_error* error);
 
-// Stops a node: transfers leadership if possible, answers all pending requests, and closes the
+// Stops a node: transfers leadership if possible, completes all pending requests, and closes the
 // directory. The transfer takes half a second at most. When this function returns, all callbacks
 // have ended and all state machines are closed. Does nothing if the handle is 0. Within a callback,
 // this function returns QUORATE_IN_CALLBACK.
@@ -289,7 +288,7 @@ QUORATE_C_API quorate_status quorate_node_propose(quorate_node node, uint64_t gr
 
 // Works like quorate_node_propose(), but returns QUORATE_NEEDS_UPGRADE until all members have a
 // quorate_machine::machine_version of at least `min_version`. After the first such command, older
-// programs cannot run the group any more (docs/library/upgrades.md).
+// binaries can no longer run the group (docs/library/upgrades.md).
 QUORATE_C_API quorate_status quorate_node_propose_versioned(quorate_node node, uint64_t group,
                                                             uint32_t min_version, const void* bytes,
                                                             size_t size, quorate_outcome** outcome,
@@ -346,7 +345,7 @@ QUORATE_C_API quorate_status quorate_node_transfer(quorate_node node, uint64_t g
 QUORATE_C_API quorate_status quorate_node_snapshot(quorate_node node, uint64_t group,
                                                    uint64_t* index, quorate_error* error);
 // Takes a snapshot with all acknowledged commands, and copies its files to `folder`, which must not
-// exist. A new cluster can start from this folder (quorate_node_config::initial_snapshot).
+// exist. A new cluster can start from this directory (quorate_node_config::initial_snapshot).
 QUORATE_C_API quorate_status quorate_node_backup(quorate_node node, uint64_t group,
                                                  const char* folder, quorate_error* error);
 

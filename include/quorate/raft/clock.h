@@ -8,8 +8,8 @@
 
 namespace quorate::raft {
 
-// The clock of the type Instant. It has no now(), because the program may use any clock that does
-// not go back.
+// The clock of the type Instant. It has no now(), because the application may use any clock that
+// does not go back.
 struct LogicalClock {
   // The members that std::chrono requires of a clock.
   using duration = Duration;
@@ -19,12 +19,13 @@ struct LogicalClock {
   static constexpr bool is_steady = true;
 };
 
-// A point in time on the clock of the program.
+// A point in time on the clock of the application.
 using Instant = LogicalClock::time_point;
 // Later than every other point in time.
 inline constexpr Instant kNever = Instant::max();
 
-// Converts between a point in time and the microseconds since the origin of the program's clock.
+// Converts between a point in time and the microseconds since the origin of the application's
+// clock.
 constexpr std::int64_t micros(Instant at) { return at.time_since_epoch().count(); }
 constexpr Instant instant(std::int64_t micros) { return Instant{Duration{micros}}; }
 

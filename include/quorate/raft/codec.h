@@ -6,7 +6,7 @@
 // one byte, 0 or 1. A position is index and term; a run is its first index and its term; a read's
 // tag is run id and batch. A list is its count, then its elements. A configuration is a size and
 // the bytes of Configuration::encode(); its size is 0 if it has no members. An encoded message does
-// not contain its own size, so the program must send the size, too.
+// not contain its own size, so the application must send the size, too.
 //
 //      1 pre-vote             candidate_term last attempt
 //      2 pre-vote-answer      candidate_term attempt granted
@@ -77,8 +77,8 @@ QUORATE_API void encode(const Message& message, std::string& out);
 // Decodes the message in `in`, or returns an error that names the invalid field. Payloads share the
 // memory of `in`. Raft::step() checks whether the message is valid for the receiver.
 QUORATE_API Result<Message> decode(const Bytes& in);
-// Encodes an append without its entries, for programs that have already encoded them. The program
-// must send the entries after these bytes. Other messages are encoded as a whole.
+// Encodes an append without its entries, for applications that have already encoded them. The
+// application must send the entries after these bytes. Other messages are encoded as a whole.
 QUORATE_API void encode_head(const Message& message, std::string& out);
 [[nodiscard]] QUORATE_API std::size_t head_size(const Message& message);
 

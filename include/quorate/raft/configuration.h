@@ -22,7 +22,8 @@ struct QUORATE_API Configuration {
   std::vector<NodeId> voters = {};
   std::vector<NodeId> old_voters = {};
   std::vector<NodeId> learners = {};
-  // Data of the program about the members, such as their addresses. The core only replicates it.
+  // Data of the application about the members, such as their addresses. The core only replicates
+  // it.
   Bytes context = {};
 
   [[nodiscard]] bool joint() const { return !old_voters.empty(); }
@@ -46,8 +47,8 @@ struct QUORATE_API Configuration {
   friend bool operator==(const Configuration&, const Configuration&) = default;
 };
 
-// Describes a snapshot: the state after all entries up to `last` were applied. The program keeps
-// the content of the snapshot.
+// Describes a snapshot: the state after all entries up to `last` were applied. The application
+// keeps the content of the snapshot.
 struct SnapshotMeta {
   LogPosition last;
   Configuration configuration;  // the configuration in effect at `last`

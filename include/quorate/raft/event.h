@@ -1,4 +1,4 @@
-// Event: everything that a program can pass to Raft::step().
+// Event: everything that an application can pass to Raft::step().
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,7 @@ namespace quorate::raft {
 
 // ---- Time and network
 
-// Time has passed. The program must pass a Tick at Output::wake_at at the latest.
+// Time has passed. The application must pass a Tick at Output::wake_at at the latest.
 struct Tick {};
 // A message has arrived.
 struct Received {
@@ -36,8 +36,8 @@ struct Unreachable {
 struct SnapshotFailed {
   NodeId peer;
 };
-// For programs that forward commands to the leader: the commands of this follower have been on
-// their way for `delay`, and have not arrived. The program repeats the event while they wait.
+// For applications that forward commands to the leader: the commands of this follower have been on
+// their way for `delay`, and have not arrived. The application repeats the event while they wait.
 // Without it, a leader that only fails to receive commands seems idle, and stays
 // (Options::persist_timeout).
 struct ForwardingDelayed {
@@ -49,7 +49,7 @@ struct ForwardingDelayed {
 // ---- Requests. Each gets exactly one Answer with its id.
 
 // Appends a command to the log, and then the commands in `following`, each as its own entry. Only
-// the leader accepts them. If its log has no room for all, it appends the first ones
+// the leader accepts them. If they don't all fit into its log, it appends the first ones
 // (Appended::count).
 struct Propose {
   RequestId id;
@@ -74,7 +74,7 @@ struct Read {
   ReadKind kind = ReadKind::kLinearizable;  // not kLocal, which needs no index
 };
 
-// ---- Completed work from an Output. Raft::advance() reports Persisted and Applied by itself.
+// ---- Completed work from an Output. Raft::advance() reports Persisted and Applied automatically.
 
 // The write with this number and all earlier writes are durable.
 struct Persisted {
@@ -85,7 +85,7 @@ struct Applied {
   Index index;
 };
 // The response to one LoadEntries: at least one entry, from `first` on, or an error. If step()
-// refuses the entries, the program must respond again, with the error that step() has returned.
+// refuses the entries, the application must respond again, with the error that step() has returned.
 struct EntriesLoaded {
   NodeId reader;
   Index first;
@@ -97,7 +97,7 @@ struct SnapshotTaken {
   Index index;
 };
 
-// ---- Decisions of the program
+// ---- Decisions of the application
 
 // Wakes a quiescent group, because the connection to its leader is lost.
 struct WakeUp {};

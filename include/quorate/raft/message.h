@@ -30,8 +30,8 @@ enum class MessageClass : std::uint8_t {
 };
 
 // Asks whether the receiver would vote for the sender in `candidate_term` (PreVote; dissertation,
-// 9.6). Neither member changes its term or vote. The answer repeats `attempt`, so that the sender
-// can ignore answers to earlier attempts.
+// 9.6). Neither member changes its term or vote. The reply echoes `attempt`, so that the sender can
+// ignore replies to earlier attempts.
 struct PreVote {
   static constexpr std::string_view kName = "pre-vote";
   static constexpr MessageClass kClass = MessageClass::kRequest;
@@ -46,7 +46,7 @@ struct PreVote {
   friend bool operator==(const PreVote&, const PreVote&) = default;
 };
 
-// The answer to a PreVote.
+// The reply to a PreVote.
 struct PreVoteAnswer {
   static constexpr std::string_view kName = "pre-vote-answer";
   static constexpr MessageClass kClass = MessageClass::kAnswer;
@@ -76,7 +76,7 @@ struct RequestVote {
   friend bool operator==(const RequestVote&, const RequestVote&) = default;
 };
 
-// The answer to a RequestVote.
+// The reply to a RequestVote.
 struct VoteAnswer {
   static constexpr std::string_view kName = "vote-answer";
   static constexpr MessageClass kClass = MessageClass::kAnswer;
@@ -149,7 +149,7 @@ struct Heartbeat {
   friend bool operator==(const Heartbeat&, const Heartbeat&) = default;
 };
 
-// The answer to a Heartbeat.
+// The reply to a Heartbeat.
 struct HeartbeatAnswer {
   static constexpr std::string_view kName = "heartbeat-answer";
   static constexpr MessageClass kClass = MessageClass::kAnswer;
@@ -158,9 +158,9 @@ struct HeartbeatAnswer {
   friend bool operator==(const HeartbeatAnswer&, const HeartbeatAnswer&) = default;
 };
 
-// Replaces the log of the receiver by a snapshot (7). The program sends the content of the snapshot
-// separately. The receiver's program passes this message to its core when the content is complete
-// and durable.
+// Replaces the log of the receiver by a snapshot (7). The application sends the content of the
+// snapshot separately. The receiver's application passes this message to its core when the content
+// is complete and durable.
 struct InstallSnapshot {
   static constexpr std::string_view kName = "install-snapshot";
   static constexpr MessageClass kClass = MessageClass::kRequest;
@@ -173,7 +173,7 @@ struct InstallSnapshot {
   friend bool operator==(const InstallSnapshot&, const InstallSnapshot&) = default;
 };
 
-// The answer to an InstallSnapshot: the snapshot is installed, or was not needed. The follower's
+// The reply to an InstallSnapshot: the snapshot is installed, or was not needed. The follower's
 // log is durable up to `match`.
 struct SnapshotAccepted {
   static constexpr std::string_view kName = "snapshot-accepted";
@@ -234,7 +234,7 @@ struct ReadIndex {
   friend bool operator==(const ReadIndex&, const ReadIndex&) = default;
 };
 
-// The answer to a ReadIndex.
+// The reply to a ReadIndex.
 struct ReadIndexAnswer {
   static constexpr std::string_view kName = "read-index-answer";
   static constexpr MessageClass kClass = MessageClass::kAnswer;
@@ -302,9 +302,9 @@ struct SpeedTest {
   friend bool operator==(const SpeedTest&, const SpeedTest&) = default;
 };
 
-// One write of a speed test, which the program should send over the same connection as an Append.
-// The receiver syncs its disk, and sends TestWriteDone, unless it refuses entries now. Without
-// padding, the message only measures a round trip, and needs no sync.
+// One write of a speed test, which the application should send over the same connection as an
+// Append. The receiver syncs its disk, and sends TestWriteDone, unless it refuses entries now.
+// Without padding, the message only measures a round trip, and needs no sync.
 struct TestWrite {
   static constexpr std::string_view kName = "test-write";
   static constexpr MessageClass kClass = MessageClass::kNotice;

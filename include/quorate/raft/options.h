@@ -39,7 +39,7 @@ struct QUORATE_API Options {
   // A member also does not campaign while a write to its disk takes longer than this time, or than
   // four times its slowest recent write, up to eight seconds.
   Duration persist_timeout = std::chrono::seconds{1};
-  // If this is false, a slow leader hands over only if it commits nothing at all.
+  // If this is false, a slow leader hands over only if it can't commit at all.
   bool slow_leader_handover = true;
   // After the handover of a slow leader, a node ignores priorities for this time, which doubles
   // with each further handover of a slow leader. From the fourth on, a slow leader waits as long,
@@ -88,7 +88,8 @@ struct QUORATE_API Options {
   std::uint64_t max_uncommitted_bytes = 64U << 20U;
   // The maximum size of a batch for the state machine. One batch can wait while another is applied.
   std::uint64_t max_apply_bytes = 1U << 20U;
-  // The limit for the log in memory. The program reads older entries from its disk (LoadEntries).
+  // The limit for the log in memory. The application reads older entries from its disk
+  // (LoadEntries).
   std::uint64_t log_window_bytes = 16U << 20U;
   // The limit for reads that are not answered yet. Further reads are refused as Refusal::kBusy.
   std::uint64_t max_pending_reads = 65536;

@@ -1,5 +1,5 @@
-// Output: the work that the core has for the program. The program owns this object and reuses it,
-// so that no memory is allocated in steady state.
+// Output: the work that the core has for the application. The application owns this object and
+// reuses it, so that no memory is allocated in steady state.
 #pragma once
 
 #include <cstddef>
@@ -20,7 +20,7 @@
 
 namespace quorate::raft {
 
-// The changes that must become durable in one write. The program makes them in the order of the
+// The changes that must become durable in one write. The application makes them in the order of the
 // fields, executes the writes in the order of their numbers, and reports each write with the event
 // Persisted. If `number` is 0, there is nothing to write.
 struct Persist {
@@ -32,13 +32,14 @@ struct Persist {
   std::optional<SnapshotMeta> received_snapshot;
   // A snapshot that this member has taken. Its files are durable, so only this record is written.
   std::optional<SnapshotMeta> taken_snapshot;
-  // Entries to append. The program first removes all existing entries from the first new index on.
+  // Entries to append. The application first removes all existing entries from the first new index
+  // on.
   std::vector<Entry> entries;
   // Entries up to this index may be deleted.
   std::optional<Index> compact;
 };
 
-// A message that the program must not send until the write with the number `after` is durable.
+// A message that the application must not send until the write with the number `after` is durable.
 struct DeferredMessage {
   WriteNumber after;
   Message message;
@@ -73,14 +74,14 @@ struct Refused {
   NodeId leader;  // kNoNode if unknown
   std::string detail;
 };
-// The answer to a request. Each request gets exactly one.
+// The response to a request. Each request gets exactly one.
 struct Answer {
   RequestId id;
   std::variant<Appended, ReadReady, TransferDone, TransferUnconfirmed, Refused> outcome;
 };
 QUORATE_API std::string describe(const Answer& answer);
 
-// Requests entries that are no longer in memory. The program reads the entries from `first` to
+// Requests entries that are no longer in memory. The application reads the entries from `first` to
 // `last` from its log, or only the first ones if all of them exceed `max_bytes`, but at least one.
 // It passes them to the core with the event EntriesLoaded.
 struct LoadEntries {
@@ -90,7 +91,7 @@ struct LoadEntries {
   std::uint64_t max_bytes = 0;
 };
 
-// A change in the state of this member, for logs and metrics. A program only has to react to
+// A change in the state of this member, for logs and metrics. An application only has to react to
 // kRemoved.
 enum class StateChange : std::uint8_t {
   kBecameFollower,       // with a known leader, or without one
@@ -110,26 +111,26 @@ enum class StateChange : std::uint8_t {
 };
 QUORATE_API const char* describe(StateChange what);
 
-// The work for the program. raft.h shows how to use it.
+// The work for the application. raft.h shows how to use it.
 struct QUORATE_API Output {
   Persist persist;
   std::vector<Message> send_now;  // messages that need not wait for the write in `persist`
   std::vector<DeferredMessage> send_after_persist;
   std::vector<Answer> answers;
   // Work for the state machine. It first restores the snapshot, if there is one, and then applies
-  // the entries. The program reports both with the event Applied.
+  // the entries. The application reports both with the event Applied.
   std::optional<SnapshotMeta> restore_snapshot;
   std::vector<Entry> committed;
   std::vector<LoadEntries> entries_to_load;
   std::vector<StateChange> state_changes;
-  // The program must pass a Tick at this time, unless a later collect() has changed it.
+  // The application must pass a Tick at this time, unless a later collect() has changed it.
   Instant wake_at = kNever;
 
   // Returns whether there is no work and no state change.
   [[nodiscard]] bool empty() const;
   // Removes everything, but keeps the memory for reuse.
   void clear();
-  // Takes back a message that the program has moved out and sent, to reuse its memory.
+  // Takes back a message that the application has moved out and sent, to reuse its memory.
   void give_back(Message message);
   // Internal: returns an empty vector, with memory from an earlier use if possible.
   std::vector<Entry> take_spare();

@@ -1,10 +1,10 @@
-// Raft: one member of one group, as a pure state machine. The program passes events to it, and gets
-// an Output with the work that follows from them. A Raft has no threads, locks, clocks, callbacks
-// or I/O. A copy is an independent member in the same state.
+// Raft: one member of one group, as a pure state machine. The application passes events to it, and
+// gets an Output with the work that follows from them. A Raft has no threads, locks, clocks,
+// callbacks or I/O. A copy is an independent member in the same state.
 //
-// All headers in this folder are experimental: a minor release may change them.
+// All headers in this directory are experimental: a minor release may change them.
 //
-// A program that does everything on one thread:
+// An application that does everything on one thread:
 //
 //     raft.step(now, event, output);
 //     for (raft.collect(now, output); !output.empty(); raft.advance(now, output)) {
@@ -13,7 +13,7 @@
 //     }
 //     ... wait for the next event, or until output.wake_at
 //
-// A program that writes and applies on other threads does not call advance():
+// An application that writes and applies on other threads does not call advance():
 //
 //     output.clear();
 //     ... call raft.step(now, event, output) for each new event and for completed work
@@ -66,10 +66,10 @@ class QUORATE_API Raft {
   // Completes `output` after one or more steps: adds the writes, messages and entries that follow
   // from them, and the time of the next Tick.
   void collect(Instant now, Output& output);
-  // Reports that the program has done everything in `output`: the write is durable, the messages
-  // are sent, and the snapshot and the entries are applied. Clears `output`, and then adds the next
-  // work. The program must load the entries that `output.entries_to_load` requests, and pass them
-  // to step() after this call.
+  // Reports that the application has done everything in `output`: the write is durable, the
+  // messages are sent, and the snapshot and the entries are applied. Clears `output`, and then adds
+  // the next work. The application must load the entries that `output.entries_to_load` requests,
+  // and pass them to step() after this call.
   void advance(Instant now, Output& output);
 
   // Copies the timeouts and intervals from `options`, and ignores its other fields. Call collect()

@@ -1,4 +1,4 @@
-// BasicStatus and Status: the state of a member, for programs, logs and tests.
+// BasicStatus and Status: the state of a member, for applications, logs and tests.
 #pragma once
 
 #include <cstdint>
@@ -34,7 +34,7 @@ struct BasicStatus {
   bool quiescent = false;     // the group is quiescent (Options::quiesce_after)
   bool removed = false;       // this member is no longer in the group
   bool restoring = false;     // the state machine restores a snapshot
-  bool stopped = false;       // the program has passed the event Stop
+  bool stopped = false;       // the application has passed the event Stop
   HardState durable;          // the term and the vote that are on disk
 
   bool operator==(const BasicStatus&) const = default;

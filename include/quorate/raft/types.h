@@ -5,12 +5,12 @@
 
 namespace quorate::raft {
 
-// A number in the messages of a leader. Peers repeat this number in their answers, which shows the
+// A number in the messages of a leader. Peers echo this number in their replies, which shows the
 // leader that it still led when it sent the messages.
 using Round = Ordinal<struct RoundTag>;
 // Numbers the writes to a member's log, in their order. 0 is before the first write.
 using WriteNumber = Ordinal<struct WriteNumberTag>;
-// Identifies a request. The caller chooses the id, and the answer repeats it.
+// Identifies a request. The caller chooses the id, and the response echoes it.
 using RequestId = Identifier<struct RequestTag>;
 
 }  // namespace quorate::raft
