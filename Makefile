@@ -10,17 +10,17 @@ duration = jobs=$$(scripts/jobs 2>/dev/null) && \
   echo "The first time, this takes about $$(($(1) / jobs + 2)) minutes with $$jobs parallel jobs." || true
 
 help:
-	@echo "Quorate: Raft in C++, as a library and as a server for etcd's clients."
+	@echo "Quorate: Raft in C++, as a library and as an etcd-compatible server."
 	@echo "On Debian and Ubuntu, these commands install the packages that they need."
 	@echo
-	@echo "  make demo    simulate an election, writes and a failover, and run a port of the tests of MIT's course"
-	@echo "  make play    build the playground, and open it in a browser"
+	@echo "  make demo    simulate an election, writes and a failover, and run our port of the MIT 6.5840 tests"
+	@echo "  make play    build the playground and open it in a browser"
 	@echo "  make counter build the library and the README's replicated counter (build/bin/counter)"
-	@echo "  make run     build and start a cluster of three servers on this machine; Ctrl-C stops it"
+	@echo "  make run     build and start a three-member cluster on this machine; Ctrl-C stops it"
 	@echo "  make build   build the server (build/quorate), the test tool (build/quorate-lab) and the examples (build/bin/)"
 	@echo "  make test    run the unit tests, the course, short simulations, and real servers with real clients"
 	@echo "  make docs    build the documentation as a site with search (build/site/)"
-	@echo "  make release put static programs, Debian packages, an image and a Helm chart into dist/"
+	@echo "  make release put static binaries, Debian packages, an image and a Helm chart into dist/"
 	@echo "  make setup   install all packages for building, testing and linting"
 	@echo "  make clean   remove build/"
 	@echo

@@ -66,7 +66,7 @@ std::string move_shard(const Group& shard, NodeId from, const Member& to, Change
       return status.error().message;
     }
     if (status->role != Role::kLeader) {
-      return "this node does not lead the shard; repeat the move on the leader";
+      return "this node does not lead the shard; retry the move on the leader";
     }
     if (std::ranges::count(status->members, to.id, &Member::id) == 0) {
       if (const Outcome added = shard.add(to).get(); !added.done()) {
@@ -85,7 +85,7 @@ std::string move_shard(const Group& shard, NodeId from, const Member& to, Change
       return is_moved ? "ok" : text_of(shard.remove(from).get());
     }
   } while (changes.wait_until(deadline));
-  return "the new member has not caught up yet; repeat the move";
+  return "the new member has not caught up yet; retry the move";
 }
 
 // Deletes the data only after the node has removed the group, which it refuses while it is a

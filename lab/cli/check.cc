@@ -101,7 +101,7 @@ void print_transcript(const RandomCheck& check, std::uint64_t seed) {
   const std::string path =
       check.output.empty() ? "random-" + std::to_string(seed) + ".transcript" : check.output;
   const bool written = static_cast<bool>(std::ofstream{path} << text);
-  std::printf(written ? "repeat the run with: quorate-lab check --replay %s\n"
+  std::printf(written ? "reproduce the run with: quorate-lab check --replay %s\n"
                       : "%s cannot be written; save the text above, and pass it to --replay\n",
               path.c_str());
   save_script(shrunk.script, command_for(check, seed), check.html);
@@ -195,7 +195,6 @@ using Clock = std::chrono::steady_clock;
 struct CheckOptions {
   std::vector<std::string> names;
   std::string size = "small";
-  bool night = false;
   bool list = false;
   unsigned jobs = 1;
   std::uint64_t states = sim::SearchLimits{}.states;
@@ -224,7 +223,7 @@ class Checks {
   }
 
   int run() {
-    std::printf("%-*s %11s %12s %6s %8s %9s\n", width_, "bound", "states", "transitions", "depth",
+    std::printf("%-*s %11s %12s %6s %8s %9s\n", width_, "model", "states", "transitions", "depth",
                 "seconds", "states/s");
     std::vector<std::thread> workers;
     for (unsigned i = 0; i < std::max(1U, options_.jobs); ++i) {
@@ -345,8 +344,8 @@ class Checks {
       }
     }
     std::puts(
-        "no page was written, because no step of the search violates a rule; --random SEED --html "
-        "saves a run that passes");
+        "no HTML report was written, because no step of the search violates a rule; --random SEED "
+        "--html saves a run that passes");
   }
 
   [[nodiscard]] int close() const {
@@ -403,7 +402,7 @@ int run_check(const CheckOptions& options) {
   for (const std::string& name : options.names) {
     const sim::Bound* bound = sim::find_bound(name);
     if (bound == nullptr) {
-      std::fprintf(stderr, "quorate-lab check: there is no bound '%s'; these are all:\n",
+      std::fprintf(stderr, "quorate-lab check: there is no model '%s'; the models are:\n",
                    name.c_str());
       print_bounds(stderr, sim::Size::kSmall);
       return 2;
@@ -419,32 +418,31 @@ int run_check(const CheckOptions& options) {
 }
 
 constexpr const char* kBoundsExamples = R"(
-A bound is a small cluster in a prepared situation, with limits for events such as timeouts and
+A model is a small cluster in a prepared situation, with limits for events such as timeouts and
 crashes. The command checks every state that the cluster can reach within these limits. It prints
-a violation as a transcript, which `quorate-lab check --replay FILE` repeats.
+a violation as a transcript, which `quorate-lab check --replay FILE` reproduces.
 
 Examples:
-  quorate-lab check                      check all bounds, in the size that CI uses
-  quorate-lab check figure8 joint        check these two bounds
-  quorate-lab check --night --jobs 2     check all bounds with larger limits; takes hours
+  quorate-lab check                      check all models at the size that CI uses
+  quorate-lab check figure8 joint        check these two models
+  quorate-lab check --size large         check all models with larger limits; takes hours
   quorate-lab check --random 1..500      check 500 long random runs, with all kinds of failures
 
-docs/learning/explorer.md describes the bounds and the results.
+docs/learning/explorer.md describes the models and the results.
 )";
 
 }  // namespace
 
 void add_check_command(CLI::App& app, int& exit_code) {
   auto options = std::make_shared<CheckOptions>();
-  CLI::App* command =
-      app.add_subcommand("check", "Check every state that a small group can reach, or random runs");
+  CLI::App* command = app.add_subcommand(
+      "check", "Model-check every state that a small group can reach, or check random runs");
   command->footer(kBoundsExamples);
-  command->add_option("bound", options->names, "The bounds to check (default: all; see --list)");
-  auto* size = command->add_option("--size", options->size, "small (what CI runs) or large")
-                   ->check(CLI::IsMember({"small", "large"}));
-  command->add_flag("--night", options->night, "The same as --size large")->excludes(size);
-  command->add_flag("--list", options->list, "Print all bounds with their limits");
-  command->add_option("--jobs", options->jobs, "How many bounds are checked at the same time")
+  command->add_option("model", options->names, "The models to check (default: all; see --list)");
+  command->add_option("--size", options->size, "small (what CI runs) or large")
+      ->check(CLI::IsMember({"small", "large"}));
+  command->add_flag("--list", options->list, "List all models with their limits");
+  command->add_option("--jobs", options->jobs, "Number of models to check in parallel")
       ->check(CLI::Range(1U, 64U))
       ->capture_default_str();
   command->add_option("--states", options->states, "Stop each search after this number of states")
@@ -461,12 +459,11 @@ void add_check_command(CLI::App& app, int& exit_code) {
           "--output", random.output,
           "The file for the transcript of a failed random run (default: random-SEED.transcript)")
       ->needs(seeds);
-  command->add_option("--replay", options->replay, "Repeat the steps of a transcript");
+  command->add_option("--replay", options->replay, "Replay the steps of a transcript");
   command->add_flag("--trace", random.trace, "Print every event of a random run or a transcript");
   command->add_option("--html", random.html,
-                      "Save a violation, one random run or a transcript as a page");
+                      "Save a violation, one random run or a transcript as an HTML report");
   command->callback([options, &exit_code] {
-    options->size = options->night ? "large" : options->size;
     options->random.jobs = options->jobs;
     exit_code = run_check(*options);
   });

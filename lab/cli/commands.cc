@@ -20,7 +20,7 @@ struct ServerCommand {
 };
 constexpr std::array<ServerCommand, 5> kServerCommands{{
     {"play", "Open the playground, which runs the Raft core in a browser"},
-    {"sim", "Simulate clusters with faults, and check the answers to their clients"},
+    {"sim", "Simulate clusters with faults and check the responses to their clients"},
     {"store-trial", "Run clients of a real cluster, and check their results"},
     {"bench", "Measure the runtime on this machine, or compare the server with etcd"},
     {"bench-member", ""},
@@ -44,8 +44,8 @@ const Program& lab_program() {
           R"(  quorate-lab demo                            show how a cluster survives the crash of its leader
   quorate-lab course ReElection --trace       run a test of MIT's course, and print every message
   quorate-lab play                            crash nodes and cut links yourself, in a browser
-  quorate-lab sim --seed 7                    simulate a cluster with failures
-  quorate-lab sim --seeds 1..500 --jobs 2     simulate 500 of them; print how to repeat one that fails
+  quorate-lab sim --seed 4                    simulate a cluster with failures
+  quorate-lab sim --seeds 1..500 --jobs 2     simulate 500 of them; show how to reproduce a failure
   quorate-lab bench node                      measure the runtime on this machine
 )",
       .commands = {add_demo_command, add_course_command, add_check_command, add_timeline_command,

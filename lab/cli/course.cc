@@ -163,7 +163,7 @@ void add_course_command(CLI::App& app, int& exit_code) {
   command->add_option("--seed", arguments->seed, "First seed; the same seed gives the same run")
       ->check(CLI::Range(std::uint64_t{0}, kMaxNumber))
       ->capture_default_str();
-  command->add_option("--jobs", arguments->jobs, "Number of tests that run at the same time")
+  command->add_option("--jobs", arguments->jobs, "Number of tests to run in parallel")
       ->check(CLI::Range(std::size_t{1}, std::size_t{1024}))
       ->capture_default_str();
   command->add_flag("--pre-vote", arguments->settings.pre_vote,
@@ -173,7 +173,7 @@ void add_course_command(CLI::App& app, int& exit_code) {
   command->add_flag("--trace", arguments->trace,
                     "Print every step of every core, and all lost messages");
   command->add_option("--html", arguments->html,
-                      "Save the shortest run that fails as a page, or else the first run");
+                      "Save the shortest failing run, or else the first run, as an HTML report");
   command->add_flag("--table", arguments->table,
                     "Print a Markdown table that compares the medians with the course's figures");
   command->callback([arguments, &exit_code] { exit_code = run_course(*arguments); });

@@ -50,9 +50,9 @@ class Demo {
   NodeId elect(std::string_view scene) {
     trace_.clear();
     const NodeId leader = wait_for_leader();
-    tell(scene, "became candidate", "{} hears no leader, and asks for votes in term {}.",
+    tell(scene, "became candidate", "{} times out and requests votes for term {}.",
          who("became candidate"), cluster_.at(leader).term.value());
-    tell("", "became leader", "{} is elected by {}, and becomes the leader.", name_of(leader),
+    tell("", "became leader", "{} is elected by {} and becomes the leader.", name_of(leader),
          who("  vote-answer ->"));
     return leader;
   }
@@ -61,8 +61,8 @@ class Demo {
     for (const char* scene : {"Heartbeats", ""}) {
       trace_.clear();
       run_for(cluster_.setup().options.heartbeat_interval);
-      tell(scene, "<- heartbeat from", "{} sends a heartbeat, so {} keep following.",
-           name_of(leader), who("<- heartbeat from"));
+      tell(scene, "<- heartbeat from", "{} sends a heartbeat to {}.", name_of(leader),
+           who("<- heartbeat from"));
     }
   }
 
@@ -71,8 +71,8 @@ class Demo {
     cluster_.apply({{}, sim::ProposeAt{leader, RequestId{++requests_}, command}});
     scheduler_.stabilize();
     run_for(Duration{5000});
-    tell("Write", "propose", "A client writes {}. {} sends it to {}.", command, name_of(leader),
-         who("<- append from"));
+    tell("Write", "propose", "A client writes {}. {} replicates it to {}.", command,
+         name_of(leader), who("<- append from"));
     tell("", "commit index", "A majority has it on disk, so {} commits it.", name_of(leader));
   }
 
@@ -86,7 +86,7 @@ class Demo {
     trace_.clear();
     cluster_.apply({{}, sim::Restart{node}});
     run_for(Duration{400'000});
-    tell("Recovery", "restarted", "{} restarts with the log on its disk.", name_of(node));
+    tell("Recovery", "restarted", "{} restarts and recovers its log from disk.", name_of(node));
     tell("", "became follower", "{} follows {}, which sends it the missed write.", name_of(node),
          name_of(cluster_.at(node).leader));
   }

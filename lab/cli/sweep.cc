@@ -79,8 +79,10 @@ class Sweeper {
       ++failed_;
       first_failed_ = std::min(first_failed_.value_or(seed), seed);
       progress_.clear();
-      std::printf("seed %" PRIu64 ": %s\n  repeat it with: %s\n", seed, result.wrong.c_str(),
-                  sweep_.command(seed).c_str());
+      std::printf("seed %" PRIu64
+                  ": %s\n"
+                  "  reproduce it with: %s\n",
+                  seed, result.wrong.c_str(), sweep_.command(seed).c_str());
       std::fflush(stdout);
     }
     progress_.show(done_, sweep_.last - sweep_.first + 1, std::to_string(failed_) + " failed");

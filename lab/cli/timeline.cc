@@ -83,7 +83,7 @@ int run_timeline(const TimelineArguments& arguments) {
     kind = *added;
   }
   if (kind == TraceKind::kForeign) {
-    std::puts("the page checks the trace, and lists its mistakes and its invalid lines");
+    std::puts("the report checks the trace and lists its mistakes and its invalid lines");
   }
   return save_timeline(page, arguments.html) ? 0 : 1;
 }
@@ -93,9 +93,9 @@ Examples:
   quorate-lab timeline test.log --html test.html                     your own Raft
   quorate-lab timeline a.trace b.trace c.trace --html cluster.html   three Quorate servers
 
-docs/learning/raftcheck.md shows how to trace your own Raft. The page names its first mistake.
-The clocks of Quorate servers may differ, because the page orders their events by their messages.
-docs/learning/timeline.md describes the page.
+docs/learning/raftcheck.md shows how to trace your own Raft. The report shows its first mistake.
+The clocks of Quorate servers may differ, because the report orders events by their messages.
+docs/learning/timeline.md describes the report.
 )";
 
 }  // namespace
@@ -103,14 +103,14 @@ docs/learning/timeline.md describes the page.
 void add_timeline_command(CLI::App& app, int& exit_code) {
   const auto arguments = std::make_shared<TimelineArguments>();
   CLI::App* command = app.add_subcommand(
-      "timeline", "Show the trace of your own Raft, or of a real cluster, as a page");
+      "timeline", "Show the trace of your own Raft, or of a real cluster, as an HTML report");
   command->footer(kTimelineFooter);
   command
       ->add_option(
           "FILE", arguments->files,
           "The output of `go test`, or the file of `quorate serve --trace-file` of each member")
       ->required();
-  command->add_option("--html", arguments->html, "The page to write")->required();
+  command->add_option("--html", arguments->html, "The HTML file to write")->required();
   command->callback([arguments, &exit_code] { exit_code = run_timeline(*arguments); });
 }
 

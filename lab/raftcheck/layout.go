@@ -86,7 +86,7 @@ func printDoubts(doubts []probe.Doubt, layout probe.Layout) {
 	if needsState {
 		code += stateMethod(layout)
 	}
-	screen.printf("\nraftcheck is unsure of these parts of your Raft, so the page omits the rules about them:\n%s"+
+	screen.printf("\nraftcheck is unsure of these parts of your Raft, so the report omits the rules about them:\n%s"+
 		"If you have written these parts, save this as raftcheck.go, with your own names. Only raftcheck compiles it.\n\n"+
 		"  //go:build %s\n\n  package raft\n\n%s", lines, studentTag, strings.TrimRight(code, "\n"))
 }

@@ -81,8 +81,8 @@ func parseFlags() (opts options, err error) {
 	flag.IntVar(&opts.jobs, "jobs", runtime.NumCPU(), "the `number` of runs at the same time")
 	flag.BoolVar(&opts.race, "race", false, "use Go's race detector, in real time and without a trace")
 	flag.BoolVar(&opts.real, "real", false, "run in real time")
-	flag.StringVar(&opts.html, "html", "raftcheck.html", "save the page in this `file`")
-	flag.BoolVar(&opts.open, "open", true, "open the page in a browser, if the output is a terminal")
+	flag.StringVar(&opts.html, "html", "raftcheck.html", "save the HTML report in this `file`")
+	flag.BoolVar(&opts.open, "open", true, "open the report in a browser if the output is a terminal")
 	flag.Usage = func() {
 		fmt.Fprint(os.Stderr, usage)
 		flag.PrintDefaults()

@@ -112,12 +112,12 @@ func savePage(c *campaign, sol *solution, opts options) error {
 		err = os.WriteFile(path, []byte(page), 0o666)
 	}
 	if err != nil {
-		return fmt.Errorf("the page cannot be saved: %w; name another file with -html", err)
+		return fmt.Errorf("the report cannot be saved: %w; name another file with -html", err)
 	}
 	if c.failed > 0 {
-		screen.printf("This page explains the failures, and lists other bugs: %s", path)
+		screen.printf("This report explains the failures and lists other bugs: %s", path)
 	} else {
-		screen.printf("This page looks for bugs that the tests have missed: %s", path)
+		screen.printf("This report looks for bugs that the tests missed: %s", path)
 	}
 	if opts.open && screen.isTerminal {
 		openInBrowser(path)

@@ -46,7 +46,7 @@ type solution struct {
 	statesItself bool // The student has written the method TraceState.
 }
 
-const whereToStart = "start raftcheck in the folder of a lab's tests, such as src/raft1, src/kvraft1 or src/shardkv1"
+const whereToStart = "start raftcheck in the directory of a lab's tests, such as src/raft1, src/kvraft1 or src/shardkv1"
 
 // findSolution looks for the solution in a folder, and in the places where the course puts it.
 func findSolution(start string) (*solution, error) {

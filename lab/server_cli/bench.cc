@@ -183,15 +183,16 @@ void add_node(CLI::App& bench, int& exit_code) {
   CLI::App* command = add_benchmark(
       bench, "node", "Measure one group and the I/O baseline, or many groups", arguments->common);
   command->footer(
-      "\nThe baseline is the time that this disk and network need for two durable copies of three,"
-      "\nwithout Raft and a state machine. The last columns divide the node's figures by those of\n"
+      "\n"
+      "The baseline is the time that this disk and network need for two durable copies of three,\n"
+      "without Raft and a state machine. The last columns divide the node's figures by those of\n"
       "the baseline. `depth` is the number of outstanding proposals, `op/sync` the number of\n"
-      "proposals for each fdatasync. The CPU time is that of all three processes.\n"
-      "\nWith --groups, the groups are idle, then busy, and write much. Then they lose a member, "
+      "proposals for each fdatasync. The CPU time is that of all three processes.\n\n"
+      "With --groups, the groups are idle, then busy, and write much. Then they lose a member, "
       "write\n"
       "much again, and get it back. Only the first --payload and --outstanding count; the defaults "
       "are\n"
-      "256 and 100, for three seconds. Each figure is that of the process that needs most.\n");
+      "256 and 100, for three seconds. Each figure is the maximum over the processes.\n");
   command->add_option("--payload", arguments->work.payloads, "Sizes of a command in bytes")
       ->check(CLI::Range(4, 1 << 20))
       ->delimiter(',')
@@ -257,7 +258,7 @@ void add_fleet(CLI::App& bench, int& exit_code) {
   bench::FleetOptions& options = arguments->options;
   CLI::App* command = add_benchmark(
       bench, "fleet",
-      "Send the load of a large Kubernetes cluster to the server and to etcd, and disturb them",
+      "Run a large Kubernetes-style workload against the server and etcd, with faults",
       arguments->common);
   command->footer("\nSteps:\n" + bench::describe_fleet_steps() + "\nThe default is " +
                   options.steps +
@@ -266,7 +267,7 @@ void add_fleet(CLI::App& bench, int& exit_code) {
   command
       ->add_option(
           "--servers", options.servers,
-          "Servers to measure: quorate, etcd, or the path of a program with one of these names")
+          "Servers to measure: quorate, etcd, or the path of a binary with one of these names")
       ->delimiter(',')
       ->capture_default_str();
   command->add_option("--members", options.members, "Members of each cluster")
@@ -300,7 +301,7 @@ void add_fleet(CLI::App& bench, int& exit_code) {
       ->add_option("--sync-delay-us", options.sync_delay_us,
                    "Delay each fsync and fdatasync by these microseconds")
       ->check(CLI::Range(0, 1'000'000));
-  command->add_option("--steps", options.steps, "Steps, separated by commas");
+  command->add_option("--steps", options.steps, "Comma-separated steps");
   command->add_option("--flag", options.flags,
                       "A flag for all servers, as in --flag=--election-timeout=500");
   command

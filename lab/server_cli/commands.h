@@ -16,7 +16,7 @@ inline Program lab_server_program() {
   return {
       .name = "quorate-lab",
       .about = "Has the subcommands of quorate-lab that need the server. Run quorate-lab instead.",
-      .examples = "  quorate-lab sim --seed 7\n",
+      .examples = "  quorate-lab sim --seed 4\n",
       .commands = {add_play_command, add_sim_command, add_store_trial_command, add_bench_command,
                    add_bench_member_command}};
 }

@@ -216,6 +216,11 @@ Arguments print_shrunk(Arguments arguments, std::uint64_t seed) {
 int run_one(const Arguments& arguments) {
   const simenv::RunReport report = run_seed(arguments, arguments.seed);
   print_counts(report.counts);
+  if (const auto halted = report.counts.find("halted node");
+      halted != report.counts.end() && halted->second > 0 && report.wrong.empty()) {
+    std::printf("this run damaged disks beyond repair, so %zu %s on purpose to avoid losing data\n",
+                halted->second, halted->second == 1 ? "node halted" : "nodes halted");
+  }
   std::printf("seed %" PRIu64
               ": %zu of %zu requests succeeded in %.1f simulated seconds, hash %016" PRIx64
               "\n%s\n",
@@ -273,9 +278,9 @@ int run(Arguments& arguments) {
 
 constexpr const char* kSimFooter = R"(
 Examples:
-  quorate-lab sim --seed 7                     simulate one cluster
-  quorate-lab sim --seed 7 --trace | less      print every fault, and every step of every node
-  quorate-lab sim --seed 7 --html run.html     save the run as a page with a timeline
+  quorate-lab sim --seed 4                     simulate one cluster
+  quorate-lab sim --seed 4 --trace | less      print every fault, and every step of every node
+  quorate-lab sim --seed 4 --html run.html     save the run as an HTML timeline
   quorate-lab sim --seeds 1..500 --jobs 2      simulate 500 clusters
   quorate-lab sim --server --seeds 1..100      simulate clusters of whole servers
 
@@ -288,7 +293,7 @@ rest. docs/learning/simulator.md describes the faults and the checks.
 void add_sim_command(CLI::App& app, int& exit_code) {
   const auto arguments = std::make_shared<Arguments>();
   CLI::App* command = app.add_subcommand(
-      "sim", "Simulate clusters with faults, and check the answers to their clients");
+      "sim", "Simulate clusters with faults and check the responses to their clients");
   command->footer(kSimFooter);
   CLI::Option* seed =
       command->add_option("--seed", arguments->seed, "The seed, which determines the whole run")
@@ -302,7 +307,7 @@ void add_sim_command(CLI::App& app, int& exit_code) {
                    "Number of machines, 1 to 9; by default, it depends on the seed")
       ->check(CLI::Range(1, 9));
   command->add_option("--for", arguments->length, "Simulated time")->capture_default_str();
-  command->add_option("--jobs", arguments->jobs, "Number of seeds that run at the same time")
+  command->add_option("--jobs", arguments->jobs, "Number of seeds to run in parallel")
       ->needs(seeds)
       ->check(CLI::Range(1U, 1024U))
       ->capture_default_str();
@@ -321,7 +326,7 @@ void add_sim_command(CLI::App& app, int& exit_code) {
       command->add_flag("--trace", arguments->trace, "Print every event")->excludes(seeds);
   command->add_flag("--json", arguments->json, "Print the trace as JSON lines")->needs(trace);
   command->add_option("--html", arguments->html,
-                      "Save the run as a page; with --seeds, the first run that fails");
+                      "Save the run as an HTML report; with --seeds, the first run that fails");
   command->add_option("--faults", arguments->faults, "Inject only the faults with these numbers")
       ->delimiter(',')
       ->excludes(seeds);

@@ -40,7 +40,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} knows no leader."
+          summary: "{{ $labels.instance }} has no leader."
           runbook: docs/server/monitoring.md#quoratenoleader
 
       # The members are scraped at different moments, so an election can briefly show two leaders.
@@ -102,7 +102,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} runs, but takes no part in its cluster."
+          summary: "{{ $labels.instance }} is running, but its replica has stopped."
           runbook: docs/server/monitoring.md#quoratememberfenced
 
       - alert: QuorateHealthChecksFailing
@@ -174,7 +174,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "A disk of {{ $labels.instance }} has little room."
+          summary: "A disk of {{ $labels.instance }} is low on space."
           runbook: docs/server/monitoring.md#quoratediskspacelow
 
       - alert: QuorateMemoryLow
@@ -185,7 +185,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The index of {{ $labels.instance }} is outgrowing its memory budget."
+          summary: "The key index of {{ $labels.instance }} is outgrowing its memory budget."
           runbook: docs/server/monitoring.md#quoratememorylow
 
       - alert: QuorateNoSpace
@@ -193,7 +193,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job }} refuses puts because of the alarm NOSPACE."
+          summary: "{{ $labels.job }} rejects puts because of the NOSPACE alarm."
           runbook: docs/server/monitoring.md#quoratenospace
 
       - alert: QuorateCorruption
@@ -201,7 +201,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job }} refuses requests because of the alarm CORRUPT."
+          summary: "{{ $labels.job }} rejects requests because of the CORRUPT alarm."
           runbook: docs/server/monitoring.md#quoratecorruption
 
       - alert: QuorateStoreFaulty
@@ -262,7 +262,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} answers {{ $labels.type }} requests slowly."
+          summary: "{{ $labels.instance }} responds to {{ $labels.type }} requests slowly."
           runbook: docs/server/monitoring.md#quorateslowrequests
 
       - alert: QuorateSlowLeader

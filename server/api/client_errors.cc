@@ -39,10 +39,9 @@ Fault fault_of(kv::StoreRefusal refusal) {  // lint: dispatch table
     case StoreRefusal::kNoSpaceAlarm:
       return {Code::kResourceExhausted, "etcdserver: mvcc: database space exceeded"};
     case StoreRefusal::kIndexFull:
-      return {
-          Code::kResourceExhausted,
-          "etcdserver: mvcc: database space exceeded: the index of keys and revisions fills the "
-          "memory of the members; compact the history, or give them more memory"};
+      return {Code::kResourceExhausted,
+              "etcdserver: mvcc: database space exceeded: the key index has filled the members' "
+              "memory; compact the history, or give them more memory"};
     case StoreRefusal::kCorrupt:
       return {Code::kDataLoss, "etcdserver: corrupt cluster"};
     case StoreRefusal::kLeaseNotFound:
@@ -92,7 +91,7 @@ Fault fault_of(kv::StoreRefusal refusal) {  // lint: dispatch table
     case StoreRefusal::kClusterVersionOld:
       return {Code::kInvalidArgument, "the cluster's version may not become older"};
   }
-  return {Code::kUnknown, "refused for a reason that this member does not know; update it"};
+  return {Code::kUnknown, "rejected for a reason that this member does not know; upgrade it"};
 }
 
 Fault fault_of(Refusal refusal) {

@@ -38,7 +38,7 @@ inline constexpr Fault kStoreFailed{Code::kUnavailable,
 // This member cannot apply commands, so it has refused the request. Other members may accept it.
 inline constexpr Fault kDiskFull{Code::kUnavailable, "the disk of this member is full"};
 // The request is invalid in the current state of the group.
-inline constexpr Fault kBadRequest{Code::kInternal, "this member cannot carry out the request"};
+inline constexpr Fault kBadRequest{Code::kInternal, "this member cannot serve the request"};
 inline constexpr Fault kStreamSorts{Code::kUnimplemented,
                                     "RangeStream does not support custom sort orders"};
 inline constexpr Fault kStreamFilters{Code::kUnimplemented,

@@ -96,7 +96,7 @@ static std::string reason_of_failed_transfer(const Outcome& outcome) {
     return "the leader is already handing over";
   }
   if (outcome.refusal == Refusal::kNotLeader) {
-    return "this member has lost the leadership meanwhile";
+    return "this member is no longer the leader";
   }
   return outcome.detail.empty() ? describe(outcome) : outcome.detail;
 }

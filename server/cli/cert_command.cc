@@ -115,8 +115,8 @@ int create(const CreateArguments& words) {
         file, file, directory, file, file, directory, kMemberName);
   }
   std::printf(
-      "A program with the library uses them as TlsFiles:\n  {\"%s.pem\", \"%s.key\", "
-      "\"%s/ca.pem\"}\n",
+      "A library application passes them as TlsFiles:\n"
+      "  {\"%s.pem\", \"%s.key\", \"%s/ca.pem\"}\n",
       file, file, directory);
   return 0;
 }
@@ -136,30 +136,30 @@ int show(const ShowArguments& words) {
 }  // namespace
 
 void add_cert_command(CLI::App& app, int& exit_code) {
-  CLI::App* command = app.add_subcommand("cert", "Create and explain certificates for TLS");
+  CLI::App* command = app.add_subcommand("cert", "Create and inspect TLS certificates");
   command->require_subcommand(1);
 
-  CLI::App* creating = command->add_subcommand(
-      "create", "Create a certificate, and first a CA if the directory has none");
+  CLI::App* creating =
+      command->add_subcommand("create", "Create a certificate, and a CA if the directory has none");
   const auto request = std::make_shared<CreateArguments>();
   creating->add_option("NAME", request->request.common_name, "The name of the member or the user")
       ->required();
   creating
       ->add_option("--host", request->request.hosts,
-                   "A host name or IP address of the member; can be repeated")
+                   "A hostname or IP address of the member; can be given more than once")
       ->delimiter(',');
   creating->add_option("--days", request->request.days, "How long the certificate is valid")
       ->check(CLI::Range(1, kDaysOfCa))
       ->capture_default_str();
-  creating->add_option("--dir", request->directory, "The directory of the CA and all certificates")
+  creating->add_option("--dir", request->directory, "The directory for the CA and the certificates")
       ->capture_default_str();
   creating->callback([request, &exit_code] { exit_code = create(*request); });
 
   CLI::App* showing =
-      command->add_subcommand("show", "Explain a certificate, and find its problems");
+      command->add_subcommand("show", "Show a certificate and check it for problems");
   const auto file = std::make_shared<ShowArguments>();
   showing->add_option("FILE", file->file, "The certificate in PEM format")->required();
-  showing->add_option("--ca", file->ca, "Check that a CA in this file has signed the certificate");
+  showing->add_option("--ca", file->ca, "Check that a CA in this file signed the certificate");
   showing->add_option("--host", file->host, "Check that the certificate is valid for this host");
   showing->callback([file, &exit_code] { exit_code = show(*file); });
 }

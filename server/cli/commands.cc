@@ -26,7 +26,7 @@ namespace {
 // flags.
 void add_serve_command(CLI::App& app, int& exit_code) {
   CLI::App* command =
-      app.add_subcommand("serve", "Run a server for etcd's clients, with etcd's flags");
+      app.add_subcommand("serve", "Run an etcd-compatible server (accepts etcd's flags)");
   command->prefix_command();
   command->set_help_flag();
   command->callback(
@@ -53,8 +53,8 @@ void pass_to_ctl(CLI::App* command, const std::vector<std::string>& first, int& 
 void add_ctl_command(CLI::App& app, int& exit_code) {
   pass_to_ctl(app.add_subcommand("ctl", "Send requests to Quorate or etcd, like etcdctl"), {},
               exit_code);
-  pass_to_ctl(app.add_subcommand("top", "Show the members, the health and the load of a cluster"),
-              {"top"}, exit_code);
+  pass_to_ctl(app.add_subcommand("top", "Show a cluster's members, health and load"), {"top"},
+              exit_code);
 }
 
 void add_backup_command(CLI::App& app, int& exit_code) {
@@ -79,7 +79,7 @@ void print_library_versions() {
 
 void add_version_command(CLI::App& app, int& exit_code) {
   CLI::App* command =
-      app.add_subcommand("version", "Print the versions of this program and its libraries");
+      app.add_subcommand("version", "Print the versions of this binary and its libraries");
   command->callback([&exit_code] {
     fmt::print("quorate {}\n", QUORATE_VERSION);
     print_library_versions();
@@ -93,9 +93,9 @@ const Program& quorate_program() {
   static const Program kProgram{
       .name = "quorate",
       .about =
-          "Quorate is a key-value server for etcd's clients. It also backs up an unchanged etcd.",
+          "An etcd-compatible key-value server built on Raft, with backup and migration tools.",
       .examples =
-          R"(  quorate serve                run a server for etcd's clients on port 2379
+          R"(  quorate serve                run a single-member cluster on port 2379
   quorate ctl put key value    store a key, as with etcdctl
 )",
       .commands =

@@ -60,9 +60,10 @@ int force(const std::string& directory, bool confirmed, ForceCheck check) {
   if (!confirmed) {
     std::fprintf(
         stderr,
-        "quorate log: force-new-cluster: this loses all entries that only the other members have, "
-        "even if they were acknowledged.\nRead docs/library/operate.md, stop the other members but "
-        "keep their directories, and repeat the command with --i-have-lost-the-majority\n");
+        "quorate log: force-new-cluster: this loses all entries that only the other "
+        "members have, even if they were acknowledged.\n"
+        "Read docs/library/troubleshooting.md, stop the other members but keep their directories "
+        "and rerun the command with --i-have-lost-the-majority\n");
     return 1;
   }
   env::PosixFiles files;
@@ -86,11 +87,11 @@ int force(const std::string& directory, bool confirmed, ForceCheck check) {
 
 void add_log_command(CLI::App& app, int& exit_code, ForceCheck check) {
   CLI::App* command =
-      app.add_subcommand("log", "Inspect a node's log, or recover from the loss of a majority");
+      app.add_subcommand("log", "Inspect a node's write-ahead log, or recover from quorum loss");
   command->require_subcommand(1);
   command->footer(
-      "Exit code 0: no corruption was found. (Damage at the very end cannot be told from a write\n"
-      "that a crash has torn.) 1: the log is corrupted, and the output shows where. 2: the\n"
+      "Exit code 0: no corruption was found. (Damage at the very end looks the same as a write\n"
+      "torn by a crash.) 1: the log is corrupted, and the output shows where. 2: the\n"
       "directory does not exist.");
   auto directory = std::make_shared<std::string>();
   const auto add = [&](const char* name, const char* help, int (*run)(const std::string&)) {
@@ -100,14 +101,15 @@ void add_log_command(CLI::App& app, int& exit_code, ForceCheck check) {
     subcommand->callback([directory, run, &exit_code] { exit_code = run(node_in(*directory)); });
   };
   add("dump", "Print each batch and each record on a line", dump);
-  add("verify", "Check the whole log, and print where it is corrupted", verify);
+  add("verify", "Check the whole log and report any corruption", verify);
 
   CLI::App* alone = command->add_subcommand("force-new-cluster",
                                             "UNSAFE: make this node the only member of its groups");
   auto confirmed = std::make_shared<bool>(false);
   alone->add_option("DIR", *directory, "The directory of a node that is not running")->required();
-  alone->add_flag("--i-have-lost-the-majority", *confirmed,
-                  "Confirm that entries of the other members are lost, even acknowledged ones");
+  alone->add_flag(
+      "--i-have-lost-the-majority", *confirmed,
+      "Accept the loss of entries that only other members have, even acknowledged ones");
   alone->callback([directory, confirmed, check, &exit_code] {
     exit_code = force(node_in(*directory), *confirmed, check);
   });

@@ -31,8 +31,8 @@ int await_voter(const MembersArguments& arguments) {
     return print_error("quorate members",
                        invalid(name + " is not a voter after " + std::to_string(arguments.timeout) +
                                " s. Check that it runs at " + arguments.member.address +
-                               ". It becomes a voter by itself when it has caught up, which "
-                               "`quorate members list` shows"));
+                               ". It is promoted automatically once it has caught up; check with "
+                               "`quorate members list`"));
   }
   std::printf("%s is a voter\n", name.c_str());
   return 0;
@@ -61,18 +61,16 @@ void add_members_options(CLI::App& command, MembersAction action, MembersArgumen
     Member& member = arguments.member;
     command.add_option("ADDRESS", member.address, "Its address for other nodes")->required();
     command.add_option("--data", member.data, "Its Member::data");
-    command.add_option("--priority", member.priority, "Its priority for the leadership");
+    command.add_option("--priority", member.priority, "Its leader priority");
     command.add_flag("--witness", member.witness, "The node was started as a witness");
   }
   command
-      .add_option("--nodes", arguments.to.addresses,
-                  "The client ports of the nodes, separated by commas")
+      .add_option("--nodes", arguments.to.addresses, "Comma-separated client ports of the nodes")
       ->required()
       ->delimiter(',')
       ->allow_extra_args(false);
   command.add_option("--group", arguments.group, "The id of the group")->capture_default_str();
-  command.add_option("--timeout", arguments.timeout, "The seconds until the command gives up")
-      ->capture_default_str();
+  command.add_option("--timeout", arguments.timeout, "Timeout in seconds")->capture_default_str();
   command.add_option("--cert", arguments.to.tls.certificate, "The certificate of this client");
   command.add_option("--key", arguments.to.tls.key, "The key of this client");
   command.add_option("--cacert", arguments.to.tls.trusted_ca, "The CA of the client ports");
@@ -81,8 +79,8 @@ void add_members_options(CLI::App& command, MembersAction action, MembersArgumen
 }  // namespace
 
 void add_members_command(CLI::App& app, int& exit_code) {
-  CLI::App* command = app.add_subcommand(
-      "members", "List or change the members of a program that uses the library");
+  CLI::App* command =
+      app.add_subcommand("members", "List or change the members of a library application");
   command->require_subcommand(1);
   command->footer(
       "The nodes need a client port and ClientPortOptions::manage_members. For the members of\n"
@@ -95,11 +93,12 @@ void add_members_command(CLI::App& app, int& exit_code) {
         [arguments, action, &exit_code] { exit_code = run_members_action(action, *arguments); });
   };
   add("list", "Print the members that the first reachable node knows", MembersAction::kList);
-  add("add", "Add a member, and wait until it has caught up and is a voter", MembersAction::kAdd);
+  add("add", "Add a member and wait until it has caught up and become a voter",
+      MembersAction::kAdd);
   add("add-learner", "Add a member that does not vote", MembersAction::kAddLearner);
   add("promote", "Make a learner a voter", MembersAction::kPromote);
   add("remove", "Remove a member", MembersAction::kRemove);
-  add("transfer", "Transfer the leadership to a voter", MembersAction::kTransfer);
+  add("transfer", "Transfer leadership to a voter", MembersAction::kTransfer);
 }
 
 }  // namespace quorate::cli

@@ -74,7 +74,8 @@ void print_transfer(const migrate::Transfer& transfer) {
     const std::uint64_t bytes = transfer.data.database_bytes;
     const std::uint64_t quota = (2 * bytes / kDefaultQuota + 1) * kDefaultQuota;
     fmt::print(
-        "etcd's database has {} bytes. With room to grow, it needs --quota-backend-bytes={}{}.\n",
+        "etcd's database has {} bytes. To leave space for growth, it needs "
+        "--quota-backend-bytes={}{}.\n",
         bytes, quota, quota == kDefaultQuota ? " (the default)" : "");
   }
 }
@@ -148,7 +149,7 @@ void warn_of_little_space(env::Files& files, const std::string& data_dir,
   const auto free = files.free_bytes(data_dir);
   if (free && *free < database_bytes + database_bytes / 2 + kRoomForLog) {
     fmt::print(
-        "WARNING: only {} MB are free, so the cluster may refuse writes. Enlarge the disk,\n"
+        "WARNING: only {} MB are free, so the cluster may reject writes. Grow the disk,\n"
         "or move {}/before-migration-* to another disk.\n",
         *free / 1'000'000, data_dir);
   }
@@ -170,7 +171,7 @@ Result<int> convert_step(env::Env& env, const MigrateArguments& arguments) {
   fmt::print("Now start {} with the flags of {}.\n", migrate::name_of(transfer->to),
              migrate::name_of(migrate::other_program(transfer->to)));
   if (transfer->to == migrationpb::ETCD) {
-    fmt::print("Leave out the flags that only Quorate has.\n");
+    fmt::print("Omit any Quorate-specific flags.\n");
   }
   return 0;
 }
@@ -179,7 +180,7 @@ Result<int> undo_step(env::Env& env, const MigrateArguments& arguments) {
   const auto program =
       as_owner(arguments, [&] { return migrate::undo(env.files(), arguments.paths.data_dir); });
   QUORATE_RETURN_IF_ERROR(program);
-  fmt::print("{} can start with {} again. Undo the move on all other hosts, too.\n",
+  fmt::print("{} can start with {} again. Undo the migration on all other hosts, too.\n",
              migrate::name_of(*program), arguments.paths.data_dir);
   return 0;
 }
@@ -201,7 +202,7 @@ int run_step(MigrateStep step, MigrateArguments arguments) {
   }
   Error error = exit_code.error();
   if (error.code == ErrorCode::kExhausted) {
-    error.message += ". The old data is intact; make room, and repeat the command";
+    error.message += ". The old data is intact; free up disk space and rerun the command";
   }
   return print_error("quorate migrate", error);
 }
@@ -209,7 +210,8 @@ int run_step(MigrateStep step, MigrateArguments arguments) {
 }  // namespace
 
 void add_migrate_command(CLI::App& app, int& exit_code) {
-  CLI::App* command = app.add_subcommand("migrate", "Move a cluster from etcd to Quorate, or back");
+  CLI::App* command =
+      app.add_subcommand("migrate", "Migrate a cluster from etcd to Quorate, or back");
   command->require_subcommand(1);
   command->footer(
       "Begin with `quorate migrate check --data-dir DIR`, which prints all steps.\n"
@@ -223,24 +225,25 @@ void add_migrate_command(CLI::App& app, int& exit_code) {
     subcommand->callback([step, arguments, &exit_code] { exit_code = run_step(step, *arguments); });
     return subcommand;
   };
-  CLI::App* check = add_step("check", check_step, "Check a running member, and print the steps");
-  CLI::App* prepare = add_step("prepare", prepare_step,
-                               "Move the files of a stopped member aside, and print its state");
+  CLI::App* check =
+      add_step("check", check_step, "Check a running member and print the migration steps");
+  CLI::App* prepare =
+      add_step("prepare", prepare_step, "Move a stopped member's files aside and print its state");
   for (CLI::App* each : {check, prepare}) {
     each->add_option("--wal-dir", arguments->paths.wal_dir, "The --wal-dir of this member, if any");
-    each->add_option("--to", arguments->to, "The new program; default: quorate")
+    each->add_option("--to", arguments->to, "The server to migrate to; default: quorate")
         ->check(CLI::IsMember({"quorate", "etcd"}));
   }
   prepare->add_flag("--discard-v2-data", arguments->discards_v2_data,
-                    "Leave the keys of etcd's v2 API behind");
+                    "Discard the keys written through etcd's v2 API");
   CLI::App* exporting =
       add_step("export", export_step, "Write the data of the most advanced member to a file");
   exporting->add_option("FILE", arguments->file, "The file to write")->required();
   exporting->add_option("STATE", arguments->states, "The states of all members")->required();
-  add_step("convert", convert_step, "Create the files of the new program, and compare the hashes")
+  add_step("convert", convert_step, "Create the new server's files and verify their hashes")
       ->add_option("FILE", arguments->file, "The exported file")
       ->required();
-  add_step("undo", undo_step, "Cancel a move before the new program has run");
+  add_step("undo", undo_step, "Cancel a migration before the new server has started");
 }
 
 }  // namespace quorate::cli

@@ -131,12 +131,12 @@ std::uint64_t allow_connections(Logger& log, const ServeOptions& options) {
   // Many systems allow fewer files than the default needs, but enough for most clusters.
   constexpr std::uint64_t kEnoughConnections = 1000;
   if (left < wanted && left >= kEnoughConnections && !options.given.contains("max-connections")) {
-    log.info("the limit of open files lowers --max-connections",
+    log.info("--max-connections lowered to fit the open file limit",
              {{"files", all}, {"connections", left}});
   } else if (left < wanted) {
     log.warn(
-        "--max-connections needs more open files than the system allows; raise LimitNOFILE of "
-        "the service, or `ulimit -n`",
+        "--max-connections needs more open files than the system allows; raise the service's "
+        "LimitNOFILE or `ulimit -n`",
         {{"files", all}, {"connections", left}});
   }
   return std::min(left, wanted);
@@ -161,11 +161,11 @@ std::uint64_t choose_memory_budget(Logger& log, const ServeOptions& options) {
              {{"available-bytes", limit->bytes}, {"source", limit->source}});
   }
   if (budget.bytes < kMinMemoryBudget) {
-    log.warn("the memory budget is too small, and is raised; give this member more memory",
+    log.warn("memory budget raised to the minimum; give this member more memory",
              {{"bytes", budget.bytes}, {"minimum-bytes", kMinMemoryBudget}});
     budget.bytes = kMinMemoryBudget;
   }
-  log.info("the memory budget is set", {{"bytes", budget.bytes}, {"source", budget.source}});
+  log.info("memory budget set", {{"bytes", budget.bytes}, {"source", budget.source}});
   return budget.bytes;
 }
 
@@ -258,7 +258,7 @@ class ServerProcess final : private MemberHost {
         folders = check_folders();
       }
       if (!folders) {
-        log_.error("the member has stopped, because a directory has changed",
+        log_.error("member stopped because a directory was replaced",
                    {{"error", folders.error().message}});
         exit_code_ = 1;
         restarts_ = false;
@@ -318,12 +318,11 @@ class ServerProcess final : private MemberHost {
     if (signal == SIGUSR1 || signal == SIGUSR2) {
       const Severity level =
           signal == SIGUSR1 ? log_.increase_verbosity() : log_.reduce_verbosity();
-      log_.write(level, "the log's level was changed",
-                 Logger::Fields{{"log-level", name_of(level)}});
+      log_.write(level, "log level changed", Logger::Fields{{"log-level", name_of(level)}});
     } else if (signal == SIGHUP) {
       member.reload_certificates();
     } else {
-      log_.info("received a signal to stop");
+      log_.info("received a shutdown signal");
       has_stop_signal_ = true;
       member.stop();
     }

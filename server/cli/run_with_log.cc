@@ -27,7 +27,7 @@ void log_current_exception(Logger& log) {
   } catch (...) {
     reason = "an exception of an unknown type";
   }
-  log.error("a fatal error ends the process", {{"error", reason}});
+  log.error("fatal error; exiting", {{"error", reason}});
 }
 
 [[noreturn]] void log_and_abort() {
@@ -63,8 +63,8 @@ int run_with_log(ServerLog& log, const std::function<int()>& program) {
   if (exit_code != 0 && log.dropped().events > 0 && ::poll(&standard_error, 1, 0) == 1 &&
       standard_error.revents == POLLOUT) {
     std::fputs(
-        "quorate serve: the member has failed, and its log has lost lines; make room for the log, "
-        "or use --log-outputs stderr\n",
+        "quorate serve: the member failed, and some log lines were lost; free up space for the log "
+        "file, or use --log-outputs stderr\n",
         stderr);
   }
   std::set_terminate(previous);

@@ -17,7 +17,7 @@ int throw_in_another_thread() {
 
 TEST(RunWithLogDeathTest, AnUncaughtExceptionOfAnyThreadIsLogged) {
   GTEST_FLAG_SET(death_test_style, "threadsafe");
-  const char* const line = R"("a fatal error ends the process","error":"planted")";
+  const char* const line = R"("fatal error; exiting","error":"planted")";
   EXPECT_DEATH(run_with_log(**ServerLog::open({}), throw_in_another_thread), line);
   EXPECT_EXIT(std::_Exit(run_with_log(**ServerLog::open({}), throw_planted_error)),
               ::testing::ExitedWithCode(1), line);

@@ -93,8 +93,9 @@ void warn_about(const kv::StoreLosses& losses, const std::string& damage) {
   }
   if (!losses.revisions.empty()) {
     fmt::print(stderr,
-               "WARNING: the keys of these changes may be missing, have older values, or be back "
-               "after a\ndeletion.\n");
+               "WARNING: the keys of these changes may be missing, have older values, or reappear "
+               "after a\n"
+               "deletion.\n");
   }
   if (losses.leases) {
     fmt::print(stderr,
@@ -113,21 +114,25 @@ void warn_about(const migrate::LogRest& rest) {
   if (rest.depends_on_losses && rest.entries > 0) {
     fmt::print(stderr,
                "WARNING: the newest writes are missing. The last {} entries of the log are left "
-               "out, because the\noutcome of the first one may have depended on lost data. Their "
-               "keys may be missing, have older\nvalues, or be back after a deletion.\n",
+               "out, because the\n"
+               "outcome of the first one may have depended on lost data. Their keys may be "
+               "missing, have older\n"
+               "values, or reappear after a deletion.\n",
                rest.entries);
   }
   if (rest.is_damaged) {
     fmt::print(stderr,
-               "WARNING: the log is damaged or outdated, so the snapshot may also lack writes that "
-               "this\nmember has received. `quorate log verify` shows the damage.\n");
+               "WARNING: the log is damaged or outdated, so the snapshot may also be missing "
+               "writes that this\n"
+               "member received. `quorate log verify` shows the damage.\n");
   }
   if (rest.has_torn_end) {
     fmt::print(stderr,
                "WARNING: the end of the log is torn or damaged. A power failure can tear the last "
-               "write, which\nwas never acknowledged. But if the disk damaged the log, the "
-               "snapshot may lack any number of\nrecent writes. Check that the revision below is "
-               "as high as you expect.\n");
+               "write, which\n"
+               "was never acknowledged. But if the disk damaged the log, the snapshot may be "
+               "missing any number of\n"
+               "recent writes. Check that the revision below is as high as you expect.\n");
   }
   if (rest.is_damaged || rest.has_torn_end || rest.has_auth_changes) {
     fmt::print(stderr,
@@ -139,8 +144,8 @@ void warn_about(const migrate::LogRest& rest) {
 void warn_about(const migrate::Extracted& extracted) {
   fmt::print(
       stderr,
-      "WARNING: the snapshot lacks the writes that this member has not received, even if they\n"
-      "were acknowledged. Its last writes may be ones that the cluster has never committed.\n"
+      "WARNING: the snapshot is missing any writes that this member didn't receive, even if they\n"
+      "were acknowledged. Its last writes may never have been committed.\n"
       "If other members remain, use the one with the highest term, and then the highest index.\n");
   if (extracted.losses) {
     warn_about(*extracted.losses, extracted.store_damage);
@@ -153,7 +158,7 @@ void warn_about(const migrate::Extracted& extracted) {
   warn_about(extracted.rest);
   if (extracted.has_corrupt_alarm) {
     fmt::print(stderr,
-               "WARNING: the alarm CORRUPT is active, so this member may have wrong data.\n");
+               "WARNING: the CORRUPT alarm is active, so this member may have wrong data.\n");
   }
 }
 
@@ -187,7 +192,7 @@ void ignore_flags(CLI::App& command, std::initializer_list<const char*> names) {
 
 void add_status(CLI::App& command, int& exit_code) {
   CLI::App* subcommand =
-      command.add_subcommand("status", "Check a snapshot, and print its revision and size");
+      command.add_subcommand("status", "Check a snapshot and print its revision and size");
   auto words = std::make_shared<StatusArguments>();
   subcommand->add_option("FILE", words->file, "The file from `etcdctl snapshot save`")->required();
   subcommand->add_option("-w,--write-out", words->form, "simple, json, table or fields");
@@ -197,7 +202,8 @@ void add_status(CLI::App& command, int& exit_code) {
 
 void add_restore(CLI::App& command, int& exit_code) {
   CLI::App* subcommand = command.add_subcommand(
-      "restore", "Create a member's data directory from a snapshot, the same for all members");
+      "restore",
+      "Create a member's data directory from a snapshot; use the same file on all members");
   auto options = std::make_shared<server::RestoreOptions>();
   subcommand->add_option("FILE", options->file, "The file from `etcdctl snapshot save`")
       ->required();
@@ -226,7 +232,8 @@ void add_restore(CLI::App& command, int& exit_code) {
 
 void add_extract(CLI::App& command, int& exit_code) {
   CLI::App* subcommand = command.add_subcommand(
-      "extract", "Write a snapshot of a stopped member, without a majority; it may lack writes");
+      "extract",
+      "Create a snapshot from a stopped member's data (no quorum needed; may miss recent writes)");
   auto arguments = std::make_shared<ExtractArguments>();
   subcommand
       ->add_option("DATA_DIR", arguments->paths.data_dir,
@@ -235,7 +242,7 @@ void add_extract(CLI::App& command, int& exit_code) {
   subcommand->add_option("FILE", arguments->file, "The snapshot to create")->required();
   subcommand->add_option("--wal-dir", arguments->paths.wal_dir, "The member's --wal-dir, if any");
   subcommand->add_flag("--skip-damaged", arguments->skips_damage,
-                       "Leave out the keys that cannot be read, and list them");
+                       "Skip unreadable keys and list them");
   subcommand->footer(
       "Exit code 0: the file is written. 1: it is not. 2: a directory does not exist.");
   subcommand->callback([arguments, &exit_code] { exit_code = extract(*arguments); });
@@ -271,7 +278,8 @@ Result<std::string> status_text(const server::SnapshotStatus& status, std::strin
   if (form == "table") {
     return ctl::table_of(head, {row});
   }
-  return invalid(fmt::format("--write-out: '{}' is none of simple, json, table and fields", form));
+  return invalid(
+      fmt::format("--write-out: '{}' is not one of simple, json, table or fields", form));
 }
 
 void add_snapshot_command(CLI::App& app, int& exit_code) {

@@ -22,7 +22,7 @@ constexpr std::chrono::seconds kRecurrenceTime = std::chrono::hours{1};
 // A member with an empty directory logs these errors. Clients never see them.
 constexpr Fault kRemovedByOperator{
     rpc::Code::kFailedPrecondition,
-    "an operator has removed the member at these peer URLs; to bring it back, run `member add`"};
+    "an operator has removed the member at these peer URLs; to add it again, run `member add`"};
 constexpr Fault kOldMemberAnswers{rpc::Code::kFailedPrecondition,
                                   "the leader is still connected to the member that has these peer "
                                   "URLs; if this lasts, look for a second host with these URLs"};

@@ -76,7 +76,7 @@ Result<void> token_kind(ServeOptions& options, const std::string& value) {
       }
       jwt.lifetime = std::chrono::duration_cast<std::chrono::seconds>(*read).count();
     } else {
-      return invalid(fmt::format("'{}' is none of sign-method, pub-key, priv-key and ttl", name));
+      return invalid(fmt::format("'{}' is not one of sign-method, pub-key, priv-key or ttl", name));
     }
   }
   if (jwt.method.empty()) {
@@ -87,7 +87,7 @@ Result<void> token_kind(ServeOptions& options, const std::string& value) {
 Result<void> log_level(ServeOptions& options, const std::string& value) {
   const auto read = severity_of(value);
   if (!read) {
-    return invalid(fmt::format("'{}' is none of debug, info, warn and error", value));
+    return invalid(fmt::format("'{}' is not one of debug, info, warn or error", value));
   }
   options.log.level = *read;
   return {};
@@ -221,7 +221,7 @@ const ServeFlag kFeatureGates[] = {
     {"StopGRPCServiceOnDefrag", kIgnored, kSwitch, {}, nullptr},
     {"TxnModeWriteWithSharedBuffer", kIgnored, kSwitch, {}, nullptr},
     {"AllAlpha", kUnsupported, kSwitch,
-     "Quorate lacks some of these features; name the gates that you need", nullptr},
+     "Quorate doesn't have all of these features; name the gates that you need", nullptr},
     {"SetMemberLocalAddr", kUnsupported, kSwitch,
      "the system chooses the address from which a member connects; set it in the route to the "
      "other members, or add it to the member's certificate",
@@ -239,7 +239,7 @@ bool turns_off(const ServeFlag& flag, const std::string& value) {
 Result<void> apply_setting(const ServeFlag& flag, const std::string& name, const std::string& value,
                            ServeOptions& options) {
   if (flag.kind == kIgnored) {
-    options.warnings.push_back(fmt::format("{} has no effect in Quorate, and is ignored", name));
+    options.warnings.push_back(fmt::format("{} has no effect in Quorate and is ignored", name));
     return {};
   }
   if (flag.kind == kUnsupported) {
@@ -287,12 +287,12 @@ const ServeFlag kFlags[] = {
     {"name", kSupported, kValue, "name of this member", reader::text<&O::name>},
     {"data-dir", kSupported, kValue, "directory for all data of this member; default: <name>.etcd",
      reader::text<&O::data_dir>},
-    {"wal-dir", kSupported, kValue, "directory for the log; default: --data-dir",
+    {"wal-dir", kSupported, kValue, "directory for the write-ahead log (WAL); default: --data-dir",
      reader::text<&O::wal_dir>},
     {"listen-client-urls", kSupported, kValue, "URLs at which this member accepts clients",
      reader::list<&O::listen_client_urls>},
     {"listen-client-http-urls", kSupported, kValue,
-     "URLs for JSON and pages; --listen-client-urls then serves only gRPC",
+     "URLs for the JSON gateway and HTTP endpoints; --listen-client-urls then serves only gRPC",
      reader::list<&O::listen_client_http_urls>},
     {"advertise-client-urls", kSupported, kValue, "URLs at which clients reach this member",
      reader::list<&O::advertise_client_urls>},
@@ -312,12 +312,12 @@ const ServeFlag kFlags[] = {
      "for `member update`",
      reader::list<&O::accept_peer_urls>},
     {"self-heal", kSupported, kSwitch,
-     "with an empty data directory, found or join the cluster, or replace the lost member; "
+     "with an empty data directory, bootstrap or join the cluster, or replace the lost member; "
      "needs --peer-trusted-ca-file, unless the peer port is on loopback or a Unix socket",
      reader::truth<&O::self_heal>},
     {"slow-leader-handover", kSupported, kSwitch,
-     "a leader hands over if the others would commit much faster without it; if false, only if it "
-     "commits nothing",
+     "hand over leadership if the others would commit much faster without this leader; if false, "
+     "only if it can't commit at all",
      reader::truth<&O::slow_leader_handover>},
     {"strict-reconfig-check", kSupported, kSwitch,
      "refuse to add or remove a member if the quorum may be lost",
@@ -325,7 +325,7 @@ const ServeFlag kFlags[] = {
     {"max-learners", kSupported, kValue, "maximum number of learners in the cluster",
      reader::number<&O::max_learners, 0>},
     {"force-new-cluster", kSupported, kSwitch,
-     "UNSAFE: remove all other members, after a majority was lost",
+     "UNSAFE: remove all other members to recover from quorum loss",
      reader::truth<&O::force_new_cluster>},
     {"initial-cluster-token", kSupported, kValue, "distinguishes this cluster from others",
      reader::text<&O::initial_cluster_token>},
@@ -354,57 +354,54 @@ const ServeFlag kFlags[] = {
      "let clients list the members and renew any lease without a login, as Patroni 3.0 needs",
      reader::truth<&O::anonymous_member_list_and_keepalive>},
     {"root-password-file", kSupported, kValue,
-     "enable authentication at each start, and give the user root the password in this file",
+     "enable authentication at each start, and set the root user's password from this file",
      reader::text<&O::root_password_file>},
-    {"bcrypt-cost", kSupported, kValue, "cost of hashing a password, from 4 to 31",
+    {"bcrypt-cost", kSupported, kValue, "bcrypt cost for passwords, from 4 to 31",
      reader::number<&O::bcrypt_cost, 4, 31>},
     {"experimental-initial-corrupt-check", kSupported, kSwitch,
-     "compare this member's keys with those of the others before the start",
+     "check this member's keys against the other members before serving",
      reader::truth<&O::initial_corrupt_check>},
-    {"corrupt-check-time", kSupported, kDuration,
-     "interval at which the members' keys are compared; 0s: never",
+    {"corrupt-check-time", kSupported, kDuration, "interval between consistency checks; 0s: never",
      reader::duration<&O::corrupt_check_time, reader::Zero::kAccepted>},
     {"experimental-compact-hash-check-enabled", kSupported, kSwitch,
-     "compare the members' keys regularly", reader::truth<&O::compact_hash_check>},
+     "run periodic consistency checks", reader::truth<&O::compact_hash_check>},
     {"compact-hash-check-time", kSupported, kDuration,
-     "interval of the comparisons of CompactHashCheck",
+     "interval between the consistency checks of CompactHashCheck",
      reader::duration<&O::compact_hash_check_time, reader::Zero::kDefault>},
     {"feature-gates", kSupported, kValue,
-     "InitialCorruptCheck=true, CompactHashCheck=true or LeaseCheckpoint=true, with commas",
+     "comma-separated: InitialCorruptCheck=true, CompactHashCheck=true, LeaseCheckpoint=true",
      feature_gates},
     {"enable-grpc-gateway", kSupported, kSwitch, "serve JSON under /v3/", reader::truth<&O::json>},
     {"console", kSupported, kSwitch, "serve /console and `quorate top`",
      reader::truth<&O::console>},
     {"cors", kSupported, kValue,
-     "other origins from which browsers may send requests, with commas; default: none",
+     "comma-separated origins from which browsers may send cross-origin requests; default: none",
      reader::list<&O::allow_origins>},
     {"host-whitelist", kSupported, kValue,
-     "host names that requests without TLS may use, with commas; default: all, but browsers only "
-     "IP addresses, localhost and the advertised names",
+     "comma-separated hostnames that plaintext requests may use; default: any, but browsers are "
+     "limited to IP addresses, localhost and the advertised names",
      reader::list<&O::allowed_hosts>},
 
     // ---- TLS
-    {"cert-file", kSupported, kValue, "certificate of this member for clients, in PEM format",
+    {"cert-file", kSupported, kValue, "server certificate for the client port, in PEM format",
      reader::text<nested<&O::client_tls, &T::certificate>>},
     {"key-file", kSupported, kValue, "private key of --cert-file",
      reader::text<nested<&O::client_tls, &T::key>>},
-    {"trusted-ca-file", kSupported, kValue, "CAs that sign the certificates of clients",
+    {"trusted-ca-file", kSupported, kValue, "trusted CAs for client certificates",
      reader::text<nested<&O::client_tls, &T::trusted_ca>>},
     {"client-cert-auth", kSupported, kSwitch, "require a certificate from each client",
      reader::truth<nested<&O::client_tls, &T::requires_client_certificate>>},
     {"client-crl-file", kSupported, kValue, "list of revoked client certificates",
      reader::text<nested<&O::client_tls, &T::revoked>>},
-    {"client-cert-allowed-cn", kSupported, kValue,
-     "common name that the certificate of a client must have",
+    {"client-cert-allowed-cn", kSupported, kValue, "common name required in client certificates",
      reader::list<nested<&O::client_tls, &T::allowed_common_names>>},
-    {"client-cert-allowed-hostname", kSupported, kValue,
-     "host name that the certificate of a client must contain",
+    {"client-cert-allowed-hostname", kSupported, kValue, "hostname required in client certificates",
      reader::list<nested<&O::client_tls, &T::allowed_hosts>>},
-    {"peer-cert-file", kSupported, kValue, "certificate of this member for other members",
+    {"peer-cert-file", kSupported, kValue, "certificate for the peer port",
      reader::text<nested<&O::peer_tls, &T::certificate>>},
     {"peer-key-file", kSupported, kValue, "private key of --peer-cert-file",
      reader::text<nested<&O::peer_tls, &T::key>>},
-    {"peer-trusted-ca-file", kSupported, kValue, "CAs that sign the certificates of members",
+    {"peer-trusted-ca-file", kSupported, kValue, "trusted CAs for peer certificates",
      reader::text<nested<&O::peer_tls, &T::trusted_ca>>},
     {"peer-client-cert-auth", kSupported, kSwitch, "require a certificate from each member",
      reader::truth<nested<&O::peer_tls, &T::requires_client_certificate>>},
@@ -413,13 +410,11 @@ const ServeFlag kFlags[] = {
      reader::text<nested<&O::peer_tls, &T::client_certificate>>},
     {"peer-client-key-file", kSupported, kValue, "private key of --peer-client-cert-file",
      reader::text<nested<&O::peer_tls, &T::client_key>>},
-    {"peer-crl-file", kSupported, kValue, "list of revoked certificates of members",
+    {"peer-crl-file", kSupported, kValue, "list of revoked peer certificates",
      reader::text<nested<&O::peer_tls, &T::revoked>>},
-    {"peer-cert-allowed-cn", kSupported, kValue,
-     "common name that the certificate of a member must have",
+    {"peer-cert-allowed-cn", kSupported, kValue, "common name required in peer certificates",
      reader::list<nested<&O::peer_tls, &T::allowed_common_names>>},
-    {"peer-cert-allowed-hostname", kSupported, kValue,
-     "host name that the certificate of a member must contain",
+    {"peer-cert-allowed-hostname", kSupported, kValue, "hostname required in peer certificates",
      reader::list<nested<&O::peer_tls, &T::allowed_hosts>>},
     {"peer-skip-client-san-verification", kSupported, kSwitch,
      "accept members from addresses that their certificates do not contain", skip_address_check},
@@ -430,9 +425,10 @@ const ServeFlag kFlags[] = {
      "create a self-signed certificate for the peer port if there is no --peer-cert-file",
      reader::truth<&O::peer_auto_tls>},
     {"self-signed-cert-validity", kSupported, kValue,
-     "number of years for which the certificates of --auto-tls are valid",
+     "validity of --auto-tls certificates, in years",
      reader::number<&O::self_signed_years, 1, 100>},
-    {"cipher-suites", kSupported, kValue, "permitted cipher suites, with commas", cipher_suites},
+    {"cipher-suites", kSupported, kValue, "comma-separated list of allowed cipher suites",
+     cipher_suites},
     {"tls-min-version", kSupported, kValue, "TLS1.2 or TLS1.3; default: TLS1.2",
      tls_limit<&T::lowest_version, TLS1_2_VERSION>},
     {"tls-max-version", kSupported, kValue, "TLS1.2 or TLS1.3; default: TLS1.3",
@@ -452,16 +448,16 @@ const ServeFlag kFlags[] = {
      "number",
      reader::number<&O::max_connections>},
     {"max-concurrent-streams", kSupported, kValue,
-     "maximum number of simultaneous calls of a connection",
+     "maximum number of concurrent calls per connection",
      reader::number<&O::max_streams, 1, kMaxUint32>},
     {"max-queued-writes", kSupported, kValue,
-     "number of waiting writes above which an overloaded member refuses writes",
+     "number of pending writes above which an overloaded member rejects writes",
      reader::number<&O::max_queued_writes, 1, kMaxUint32>},
     {"max-stream-resets", kSupported, kValue,
-     "maximum number of calls that a connection cancels per second",
+     "maximum number of calls that a connection may cancel per second",
      reader::number<&O::resets_a_second>},
     {"max-watches", kSupported, kValue,
-     "maximum number of watches of this member; default: 128 for each MiB of --memory-budget, at "
+     "maximum number of watches on this member; default: 128 for each MiB of --memory-budget, at "
      "most 1000000",
      reader::number<nested<&O::watches, &WatchLimits::max_watches>>.read},
     {"max-response-bytes", kSupported, kValue,
@@ -471,18 +467,15 @@ const ServeFlag kFlags[] = {
      "maximum size of a response that is converted to JSON; default: 1/16 of --memory-budget, at "
      "most 64 MiB",
      reader::number<&O::max_json_answer_bytes, kMinResponseBytes, rpc::kMaxMessage>.read},
-    {"header-timeout", kSupported, kDuration, "time to receive the headers of a request",
+    {"header-timeout", kSupported, kDuration, "timeout for receiving request headers",
      reader::duration<&O::header_deadline>},
-    {"idle-timeout", kSupported, kDuration,
-     "time after which an unused HTTP/1.1 connection is closed",
+    {"idle-timeout", kSupported, kDuration, "idle timeout for HTTP/1.1 connections",
      reader::duration<&O::idle_deadline>},
-    {"grpc-keepalive-min-time", kSupported, kDuration, "minimum time between the pings of a client",
+    {"grpc-keepalive-min-time", kSupported, kDuration, "minimum interval between a client's pings",
      reader::duration<&O::min_ping_interval, reader::Zero::kDefault>},
-    {"grpc-keepalive-interval", kSupported, kDuration,
-     "time without data after which a client is pinged",
+    {"grpc-keepalive-interval", kSupported, kDuration, "idle time after which a client is pinged",
      reader::duration<&O::keepalive_interval, reader::Zero::kDefault>},
-    {"grpc-keepalive-timeout", kSupported, kDuration,
-     "time in which the client has to answer the ping",
+    {"grpc-keepalive-timeout", kSupported, kDuration, "timeout for the client's response to a ping",
      reader::duration<&O::keepalive_timeout, reader::Zero::kDefault>},
 
     // ---- Logs and metrics
@@ -491,8 +484,8 @@ const ServeFlag kFlags[] = {
     {"log-format", kSupported, kValue, "json or text; default: text on a terminal, otherwise json",
      log_format},
     {"logger", kSupported, kValue, "zap (JSON) or text", logger},
-    {"log-outputs", kSupported, kValue, "stderr, stdout or files, with commas; default: stderr",
-     log_outputs},
+    {"log-outputs", kSupported, kValue,
+     "comma-separated list of stderr, stdout or files; default: stderr", log_outputs},
     {"enable-log-rotation", kSupported, kSwitch,
      "rotate the files of --log-outputs and --audit-log",
      reader::truth<nested<&O::log, &LogSettings::rotates>>},
@@ -500,24 +493,23 @@ const ServeFlag kFlags[] = {
      "JSON object with maxsize (MiB), maxage (days), maxbackups, localtime and compress",
      log_rotation},
     {"audit-log", kSupported, kValue,
-     "file for records of logins, administration and access to --audit-keys; default: the log",
+     "file that records logins, administrative calls and access to --audit-keys; default: the "
+     "server's log",
      reader::text<nested<&O::log, &LogSettings::audit_output>>},
     {"audit-keys", kSupported, kValue,
-     "prefixes of keys whose reads and writes are recorded, with commas",
+     "comma-separated key prefixes whose reads and writes are audited",
      reader::list<&O::audit_keys>},
     {"trace-file", kSupported, kValue,
-     "file for a record of every step of Raft, which `quorate-lab timeline` shows; no keys or "
-     "values",
+     "file for a trace of every Raft step, for `quorate-lab timeline`; contains no keys or values",
      reader::text<&O::trace_file>},
-    {"core-dumps", kSupported, kSwitch,
-     "let the system write the memory, which contains secrets, to a file after a crash",
+    {"core-dumps", kSupported, kSwitch, "allow core dumps, which contain secrets",
      reader::truth<&O::core_dumps>},
     {"metrics", kSupported, kValue,
      "basic, or extensive to include the duration of calls; default: basic", metrics},
     {"warning-apply-duration", kSupported, kDuration, "requests that take longer are logged",
      reader::duration<nested<&O::slow, &SlowLimits::request>, reader::Zero::kAccepted>},
     {"watch-progress-notify-interval", kSupported, kDuration,
-     "interval of the progress notifications to idle watches",
+     "interval between progress notifications for idle watches",
      reader::duration<nested<&O::watches, &WatchLimits::between_notices>, reader::Zero::kDefault>},
     {"emulated-etcd-version", kSupported, kValue,
      "the etcd version that this member reports to clients",
@@ -568,16 +560,13 @@ struct UnsupportedFlag {
   std::string_view idle = {};  // etcd's value that turns the feature off
 };
 constexpr std::string_view kNoDiscovery =
-    "Quorate cannot discover its members; name all members in --initial-cluster";
+    "Quorate has no discovery service; list all members in --initial-cluster";
 constexpr UnsupportedFlag kUnsupportedFlags[] = {
     {"discovery", kNoDiscovery},
     {"discovery-endpoints", kNoDiscovery},
     {"discovery-srv", kNoDiscovery},
     {"discovery-token", kNoDiscovery},
-    {"proxy",
-     "Quorate has no proxy; let clients name the members, or forward their connections by any TCP "
-     "proxy",
-     "off"},
+    {"proxy", "Quorate has no proxy; point clients at the members, or use any TCP proxy", "off"},
 };
 
 // Creates the table's entry for a flag whose value is not parsed. A `!` at the end of `name` marks

@@ -78,7 +78,7 @@ std::string treatment_of(const Result<ServeOptions>& options) {
     return "works";
   }
   const std::string& warning = options.value().warnings.front();
-  return warning.ends_with("has no effect in Quorate, and is ignored") ? "ignored" : warning;
+  return warning.ends_with("has no effect in Quorate and is ignored") ? "ignored" : warning;
 }
 
 std::string treatment_of_yaml(const std::string& text) {
@@ -201,7 +201,7 @@ TEST(EtcdSettings, TheHelpTakesTheDefaultsFromTheOptions) {
   const std::string help = serve_help();
   EXPECT_THAT(help, HasSubstr("accepts clients; default: http://localhost:2379\n"));
   EXPECT_THAT(help, HasSubstr("in a transaction; default: 128\n"));
-  EXPECT_THAT(help, HasSubstr("to idle watches; default: 10m\n"));
+  EXPECT_THAT(help, HasSubstr("for idle watches; default: 10m\n"));
   EXPECT_THAT(help, HasSubstr("under /v3/; default: true\n"));
   EXPECT_THAT(help, HasSubstr("print this text and exit\n"));
 }

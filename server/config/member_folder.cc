@@ -65,8 +65,8 @@ Result<void> check_origin(const std::string& store, const std::string& node, env
   if (recorded != *origin) {
     return invalid(fmt::format(
         "the store {} and the log {} have different origins. A restore must replace both the "
-        "folder `member` and the contents of --wal-dir. The store may have the only copy of its "
-        "data. To continue with this log instead, keep the store in another place",
+        "`member` directory and the contents of --wal-dir. The store may have the only copy of its "
+        "data. To continue with this log instead, move the store to a safe place",
         store, node));
   }
   return {};

@@ -187,8 +187,7 @@ Result<void> check(const ServeOptions& options) {
     return invalid("--election-timeout must be at least five times --heartbeat-interval");
   }
   if (options.election_timeout > kMaxElectionTimeout) {
-    return invalid(
-        "--election-timeout must be at most 50000: the cluster has no leader for this time");
+    return invalid("--election-timeout must be at most 50000: a failover takes at least this long");
   }
   return {};
 }

@@ -78,9 +78,9 @@ TEST(ServeFlags, AMissingProtectionIsRefusedUnlessItIsOff) {
 TEST(ServeFlags, UnsupportedDiscoveryIsRefusedWithAnAlternative) {
   for (const char* flag :
        {"--discovery=https://discovery.etcd.io/x", "--discovery-srv=a.example"}) {
-    EXPECT_THAT(parse({flag}).error().message, HasSubstr("name all members in --initial-cluster"));
+    EXPECT_THAT(parse({flag}).error().message, HasSubstr("list all members in --initial-cluster"));
   }
-  EXPECT_THAT(parse({"--proxy=on"}).error().message, HasSubstr("let clients name the members"));
+  EXPECT_THAT(parse({"--proxy=on"}).error().message, HasSubstr("point clients at the members"));
   EXPECT_THAT(parse({"--proxy=off", "--host-whitelist=*", "--discovery="}).value().warnings,
               IsEmpty());
 }
@@ -135,7 +135,7 @@ TEST(ServeFlags, InvalidNumbersAndDurationsAreRefused) {
   EXPECT_EQ(parse({"--quota-backend-bytes=-1"}).value().quota_bytes, 0U);
   EXPECT_EQ(parse({"--quota-backend-bytes=0"}).value().quota_bytes, std::nullopt);
   EXPECT_EQ(parse({}).value().quota_bytes, std::nullopt) << "the limit follows the disk";
-  EXPECT_THAT(parse({"--log-level=loud"}).error().message, HasSubstr("none of debug, info"));
+  EXPECT_THAT(parse({"--log-level=loud"}).error().message, HasSubstr("not one of debug, info"));
   EXPECT_EQ(parse({"--debug"}).value().log.level, Severity::kDebug);
 }
 

@@ -55,8 +55,8 @@ Result<std::map<NodeId, env::Address>> parse_accepted_peers(const std::vector<st
     const auto id = parse_integer<std::uint64_t>(std::string_view{pair}.substr(0, equals), 16);
     if (!id || equals == std::string::npos) {
       return invalid(
-          fmt::format("--accept-peer-url: '{}' is not MEMBER-ID=URL; the log of a refusing member "
-                      "shows the hexadecimal id",
+          fmt::format("--accept-peer-url: '{}' is not MEMBER-ID=URL; the members that rejected it "
+                      "log its hexadecimal ID",
                       pair));
     }
     const auto address = addresses_of("--accept-peer-url", {pair.substr(equals + 1)});
@@ -104,8 +104,8 @@ Result<std::map<std::string, Urls>> initial_members(const ServeOptions& options)
   std::ranges::sort(advertised);
   if (listed != advertised) {
     return invalid(
-        fmt::format("--initial-cluster has other peer URLs for '{}' than "
-                    "--initial-advertise-peer-urls; give both the same",
+        fmt::format("--initial-cluster has different peer URLs for '{}' than "
+                    "--initial-advertise-peer-urls; use the same URLs in both",
                     options.name));
   }
   return members;
@@ -195,7 +195,7 @@ Result<void> check_token(const ServeOptions& options, env::Files& files) {
   if (*token != options.initial_cluster_token) {
     return invalid(
         fmt::format("--initial-cluster-token: {} holds a member of the cluster '{}', and not of "
-                    "'{}'; give another --data-dir, or the token with which the member began",
+                    "'{}'; give another --data-dir, or the member's original token",
                     options.data_dir, *token, options.initial_cluster_token));
   }
   return {};
@@ -237,8 +237,8 @@ Result<void> check_log(const ServeOptions& options, env::Files& files, const Ser
   const auto used = wal::DataDirectory::read_identity(files, config.node_directory);
   if (!used || used.value() != *identity) {
     return invalid(
-        fmt::format("--wal-dir: the log that belongs to {} is in {}; move that "
-                    "folder to {}, or leave out --wal-dir",
+        fmt::format("--wal-dir: the log that belongs to {} is in {}; move that directory to {}, or "
+                    "omit --wal-dir",
                     options.data_dir, inside, config.node_directory));
   }
   return {};
@@ -256,8 +256,8 @@ Result<void> resolve_directories(const ServeOptions& options, env::Env& env, Ser
   if (wal::DataDirectory::is_unused(env.files(), config.node_directory)) {
     if (env.files().exists(config.store_directory)) {
       return invalid(
-          fmt::format("--wal-dir: the log that belongs to {} is not in {}; give the --wal-dir that "
-                      "this member began with",
+          fmt::format("--wal-dir: the log that belongs to {} is not in {}; pass the member's "
+                      "original --wal-dir",
                       options.data_dir, config.node_directory));
     }
     config.is_first_start = true;
@@ -379,8 +379,8 @@ Result<void> check_peer_certificates(const tls::TlsOptions& peer) {
     const bool connects = peer.client_certificate.empty() || file == peer.client_certificate;
     if (report && connects && !report->permits_clients) {
       return invalid(
-          fmt::format("{} lacks the extended key usage clientAuth, so this member cannot connect "
-                      "to other members with it; use a certificate that has this usage",
+          fmt::format("{} is missing the clientAuth extended key usage, so this member cannot "
+                      "connect to other members with it; use a certificate that has this usage",
                       file));
     }
   }
@@ -458,7 +458,7 @@ Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& c
   QUORATE_RETURN_IF_ERROR(loaded);
   if (!peer.certificate.empty() && peer.trusted_ca.empty()) {
     return invalid(
-        "--peer-trusted-ca-file is missing; without it, every program could connect as a member");
+        "--peer-trusted-ca-file is missing; without it, anyone could connect as a member");
   }
   QUORATE_RETURN_IF_ERROR(check_peer_certificates(peer));
   config.peer_tls = std::move(*loaded);

@@ -39,7 +39,7 @@ TEST_F(ServerConfigTest, AnInterruptedFirstStartIsRepeated) {
   std::filesystem::create_directories(folder + "/member/node/log");
   const auto somebodys = make_server_config(options, env);
   ASSERT_FALSE(somebodys.has_value());
-  EXPECT_THAT(somebodys.error().message, testing::HasSubstr("it has no identity"));
+  EXPECT_THAT(somebodys.error().message, testing::HasSubstr("does not contain a Quorate node"));
   std::ofstream{folder + "/member/node/identity.new"} << "half of";
   const auto again = make_server_config(options, env);
   ASSERT_TRUE(again.has_value()) << again.error().message;
@@ -106,8 +106,8 @@ TEST_F(ServerConfigTest, WalDirMustNotHideTheLogInTheDataDirectory) {
   std::filesystem::create_directory(options.wal_dir);
   const auto elsewhere = make_server_config(options, env);
   ASSERT_FALSE(elsewhere.has_value());
-  EXPECT_THAT(elsewhere.error().message, testing::HasSubstr("move that folder to " + folder +
-                                                            "/disk/node, or leave out --wal-dir"));
+  EXPECT_THAT(elsewhere.error().message, testing::HasSubstr("move that directory to " + folder +
+                                                            "/disk/node, or omit --wal-dir"));
   ASSERT_TRUE(make(options.wal_dir + "/node", 2));
   EXPECT_FALSE(make_server_config(options, env).has_value()) << "it is the log of another member";
   std::filesystem::remove_all(options.wal_dir + "/node");

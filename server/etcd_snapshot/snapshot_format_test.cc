@@ -206,7 +206,7 @@ TEST_F(SnapshotFormat, HostileRecordsAreRefused) {
   kv::StoreMetadata metadata;
   metadata.leases[1] = {INT64_MAX, 0};
   EXPECT_THAT(refusal(file_with({}, metadata)), HasSubstr("bucket `lease` is invalid"));
-  EXPECT_THAT(refusal(file_of({{"other", {}}})), HasSubstr("lacks etcd's bucket"));
+  EXPECT_THAT(refusal(file_of({{"other", {}}})), HasSubstr("is missing etcd's bucket"));
 }
 
 TEST_F(SnapshotFormat, OnlyKnownStorageVersionsAreAccepted) {

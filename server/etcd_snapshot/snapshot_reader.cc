@@ -49,7 +49,7 @@ Result<std::string> read_storage_version(const BoltReader& file, const std::stri
     const auto exists = file.has_bucket(bucket);
     QUORATE_RETURN_IF_ERROR(exists);
     if (!*exists) {
-      return file.damaged(fmt::format("it lacks etcd's bucket `{}`", bucket));
+      return file.damaged(fmt::format("it is missing etcd's bucket `{}`", bucket));
     }
   }
   const auto stored = file.get(kMetaBucket, "storageVersion");
@@ -59,7 +59,7 @@ Result<std::string> read_storage_version(const BoltReader& file, const std::stri
     return version;
   }
   return invalid(
-      fmt::format("{} has the format of etcd {}, but this program reads only 3.4 to 3.7; use a "
+      fmt::format("{} has the format of etcd {}, but this version reads only 3.4 to 3.7; use a "
                   "newer Quorate, or downgrade etcd first",
                   path, absl::CHexEscape(version.substr(0, 20))));
 }

@@ -163,7 +163,7 @@ void ServerLog::report_drops(Instant now) {
                         {"dropped-audit-records", dropped.audit_records},
                         {"error", reason}};
     add(LogChannel::kEvents,
-        make_line(Severity::kError, "cannot write to a log output, so lines are lost", fields),
+        make_line(Severity::kError, "cannot write to a log output; dropping lines", fields),
         &destination);
   }
 }

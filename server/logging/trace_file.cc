@@ -70,7 +70,7 @@ void TraceFile::write_waiting() {
       rest.remove_prefix(static_cast<std::size_t>(written));
     } else if (errno != EINTR) {
       has_failed_ = true;
-      log_.warn("--trace-file cannot be written; the trace ends until the next start",
+      log_.warn("--trace-file cannot be written; tracing is disabled until the next start",
                 {{"error", std::strerror(errno)}});
     }
   }

@@ -96,11 +96,11 @@ void Admissions::change_members(const Application& application, const Configurat
 void Admissions::report_admission(const Application& application, NodeId predecessor) {
   const std::string urls = fmt::to_string(fmt::join(application.peer_urls, ","));
   if (predecessor != kNoNode) {
-    log_.warn("a member has returned without data; the cluster has given it a new id",
+    log_.warn("a member returned without data and was given a new ID",
               {{"old-member", predecessor}, {"member", application.id}, {"peer-urls", urls}});
     backend_.audit("Cluster/MemberRemove", fmt::format("ID: {}", predecessor.value()));
   } else {
-    log_.info("the cluster has added a new member at its own request",
+    log_.info("added a new member at its own request",
               {{"member", application.id}, {"peer-urls", urls}});
   }
   backend_.audit("Cluster/MemberAdd", fmt::format("peerURLs: \"{}\"", urls));

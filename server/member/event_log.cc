@@ -74,8 +74,7 @@ void EventLog::failure(const Error& error, bool has_started) {
 }
 
 void EventLog::damaged_store_is_kept(const std::string& why) {
-  log_.error("this member keeps its damaged store, and uses it as far as it can",
-             {{"reason", why}});
+  log_.error("keeping the damaged store and serving its intact keys", {{"reason", why}});
 }
 
 void EventLog::publishing_failed(const rpc::Status& status, bool is_expected) {
@@ -132,7 +131,7 @@ void EventLog::slow_client(const std::string& client, std::size_t bytes, std::si
 
 void EventLog::low_space(const ServeOptions& options, bool is_low, std::uint64_t free_bytes) {
   if (is_low) {
-    log_.warn("disk space is low; delete keys and compact the history, or enlarge the disk",
+    log_.warn("disk space is low; delete keys and compact the history, or grow the disk",
               {{"data-dir", options.data_dir}, {"free-bytes", free_bytes}});
   } else {
     log_.info("disk space is no longer low", {{"free-bytes", free_bytes}});
@@ -142,8 +141,8 @@ void EventLog::low_space(const ServeOptions& options, bool is_low, std::uint64_t
 void EventLog::low_memory(const ServeOptions& options, bool is_low, std::uint64_t index_bytes) {
   if (is_low) {
     log_.warn(
-        "memory is low for the index; compact the history, delete keys, or give this member more "
-        "memory",
+        "memory is low for the key index; compact the history, delete keys, or give this member "
+        "more memory",
         {{"index-bytes", index_bytes},
          {"share-bytes", options.index_share},
          {"memory-budget", options.memory_budget}});
@@ -154,10 +153,8 @@ void EventLog::low_memory(const ServeOptions& options, bool is_low, std::uint64_
 
 void EventLog::stores_differ(NodeId other, bool is_undecidable) {
   if (is_undecidable) {
-    log_.error(
-        "the stores of the voters differ, and no majority agrees; the leader raises the alarm "
-        "CORRUPT",
-        {{"member", other}});
+    log_.error("the stores of the voters differ, and no majority agrees; raising the CORRUPT alarm",
+               {{"member", other}});
   } else {
     log_.error(
         "the store of another voter differs from this member's, and no majority has decided; "
@@ -173,7 +170,7 @@ void EventLog::cut_off(const std::string& client, rpc::CutOff why) {
   }
   const rpc::CutOffText& text = rpc::kCutOffs.at(index);
   log_.write(why == rpc::CutOff::kIdle ? Severity::kDebug : Severity::kWarn,
-             "closed a connection or a call of a client",
+             "closed a client connection or call",
              std::vector<LogField>{
                  {"remote-addr", client}, {"reason", text.name}, {"error", text.explanation}});
 }
@@ -190,8 +187,8 @@ void EventLog::full_port(const rpc::FullPort& port) {
 void EventLog::anonymous_call_refused() {
   if (!has_logged_anonymous_call_.exchange(true)) {
     log_.warn(
-        "refused MemberList or LeaseKeepAlive without a login; if a client such as Patroni "
-        "needs this, set --anonymous-member-list-and-keepalive");
+        "rejected MemberList or LeaseKeepAlive without a login; if a client such as Patroni needs "
+        "this, set --anonymous-member-list-and-keepalive");
   }
 }
 

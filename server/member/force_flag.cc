@@ -16,8 +16,8 @@ void warn_of_ignored_flag(Logger& log, const ServeOptions& options) {
                   options.wal_dir.empty() ? options.data_dir : options.wal_dir);
   log.warn(
       "--force-new-cluster is ignored, because this member has not started without it since its "
-      "last attempt or a restore; remove the flag. To force this member now, stop it, and run the "
-      "command",
+      "last attempt or a restore; remove the flag. To force a new cluster from this member now, "
+      "stop it and run the command",
       {{"command", command}});
 }
 
@@ -38,9 +38,10 @@ Result<void> prepare_force(env::Files& files, Logger& log, const ServeOptions& o
     return {};
   }
   if (const auto used = write_marker(files, node, marker::kIgnoreForce, ""); !used) {
-    return invalid(fmt::format(
-        "--force-new-cluster: {}. Remove the flag, or it acts when this error has passed",
-        used.error().message));
+    return invalid(
+        fmt::format("--force-new-cluster: {}. Remove the flag, or it will take effect once this "
+                    "error is resolved",
+                    used.error().message));
   }
   const auto configuration = check_has_store(files, node).and_then([&] {
     return read_configuration(files, node, kStoreGroup);
@@ -66,11 +67,11 @@ Result<void> remove_other_members(env::Files& files, Logger& log, const ServerCo
   }
   const std::size_t others = forced->front().before.members().size() - 1;
   if (others == 0) {
-    log.warn("--force-new-cluster: this member was the only one already");
+    log.warn("--force-new-cluster: this member was already the only one");
   } else {
     log.warn(
-        "--force-new-cluster: this member is the only one from now on; the other members were "
-        "removed, and must not be started again",
+        "--force-new-cluster: this is now a single-member cluster; the other members were removed "
+        "and must not be started again",
         {{"removed", others}});
   }
   return {};

@@ -165,14 +165,14 @@ Result<void> Member::begin_as(const ServerConfig& config) {
   QUORATE_ASSERT(state_ == State::kDiscovering && config.is_first_start);
   config_ = config;
   if (options_.self_heal && config_.joins) {
-    log_.info("the cluster has admitted this member under a new id, and will send it all data",
+    log_.info("joined the cluster under a new ID; waiting for its data",
               {{"local-member-id", config_.self}});
     const auto kind = survey_.has_predecessor() ? RepairKind::kReplaced : RepairKind::kJoined;
     const std::int64_t date = env_.wall_clock().time_since_epoch() / std::chrono::seconds{1};
     QUORATE_RETURN_IF_ERROR(create_data_directory(options_, config_, env_));
     QUORATE_RETURN_IF_ERROR(add_to_repair_history(env_.files(), config_, {kind, date, ""}));
   } else if (options_.self_heal) {
-    log_.info("no member holds an earlier cluster; this member founds a new one with them");
+    log_.info("no member has existing data; bootstrapping a new cluster");
   }
   return open();
 }
@@ -303,11 +303,10 @@ Result<void> Member::open_runtime(RuntimeOptions options) {
                              react = while_running(&Member::on_store_disk_full)](bool is_full) {
     backend_->condition().store_is_full = is_full;
     if (is_full) {
-      log_.warn("the disk of the store is full; this member waits for room",
-                {{"data-dir", options_.data_dir}});
+      log_.warn("store disk is full; waiting for free space", {{"data-dir", options_.data_dir}});
       react();
     } else {
-      log_.info("the disk of the store has room again");
+      log_.info("store disk has free space again");
     }
   };
   const MemberHost::StoreSettings store{config_.store_directory,
@@ -370,7 +369,7 @@ Result<void> Member::check_keys_and_serve() {
     return begin_serving();
   }
   enter(State::kCheckingKeys);
-  log_.info("InitialCorruptCheck: this member compares its keys with the others before it serves");
+  log_.info("InitialCorruptCheck: checking this member's keys against the others before serving");
   set_timer(key_check_timer_, kKeyCheckTimeout);
   services_->compare_with_members(while_running(&Member::on_keys_compared));
   return {};
@@ -399,7 +398,7 @@ Result<void> Member::on_key_check_timeout() {
     return {};
   }
   log_.warn(
-      "InitialCorruptCheck: the comparison takes long; this member serves while it continues");
+      "InitialCorruptCheck: the check is taking a long time; serving clients while it continues");
   return begin_serving();
 }
 
@@ -478,10 +477,9 @@ Result<void> Member::run_checks(const Result<Status>& status) {
   // which has lost entries (rule 12): after a restart, it would vote until a leader notices again
   // that the entries are missing.
   if (status ? status->at.stopped && !backend_->condition().is_fenced : has_storage_failed_) {
-    return on_store_failed(
-        {ErrorCode::kIo,
-         "this member no longer takes part in its cluster, and stops; the log contains the reason. "
-         "Follow its advice, if any, and start the member again"});
+    return on_store_failed({ErrorCode::kIo,
+                            "this member's replica has stopped; see the earlier log lines for the "
+                            "reason and any fix, then restart the member"});
   }
   if (env_.now() >= grace_ends_at_) {
     runtime_log_->end_grace_period();
@@ -513,15 +511,12 @@ void Member::check_log_progress(const BasicStatus& at) {
     return;
   }
   if (delay == LogDelay::kDisk) {
-    log_.warn("a write to the log has not finished for seconds; check the disk",
-              {{"path", config_.node_directory}});
+    log_.warn("WAL write stalled; check the disk", {{"path", config_.node_directory}});
   } else if (delay == LogDelay::kQuorum) {
-    log_.warn(
-        "entries have waited for their commit for seconds; check the network and the disks of the "
-        "other members",
-        {{"leader", at.leader},
-         {"commit-index", at.committed.value()},
-         {"last-index", at.last.index.value()}});
+    log_.warn("commits stalled; check the network and the other members' disks",
+              {{"leader", at.leader},
+               {"commit-index", at.committed.value()},
+               {"last-index", at.last.index.value()}});
   }
 }
 
@@ -558,7 +553,7 @@ Result<void> Member::on_unregistered_address(NodeId member, const env::Address& 
   const RefusedMember refused{member, describe(env::Url{address, config_.peer_tls != nullptr}),
                               env_.now()};
   if (backend_->stats().add_refused(refused)) {
-    log_.warn("a member was refused, because its peer URL is not registered",
+    log_.warn("rejected a member because its peer URL is not registered",
               {{"member", member}, {"peer-url", refused.url}, {"advice", refused.advice()}});
   }
   return {};
@@ -599,8 +594,8 @@ Result<void> Member::check_store_resumes() {
   }
   return Error{
       ErrorCode::kIo,
-      "the store still refuses writes, although its disk has had room for 30 s. Start this "
-      "member again. If this recurs, make more room, and check the disk's inodes and quotas"};
+      "the store still refuses writes, although its disk has had free space for 30 s. Restart this "
+      "member. If this recurs, free up more space and check the disk's inodes and quotas"};
 }
 
 // A member that cannot apply entries must not lead: leases would neither expire nor be renewed.
@@ -688,7 +683,7 @@ Result<void> Member::on_outvoted_store_flushed(const std::string& why,
 // If the fault cannot be recorded, the process ends, and finds it again after its next start.
 Result<void> Member::restart_for_repair() {
   QUORATE_RETURN_IF_ERROR(repair_.record_fault());
-  log_.warn("this member restarts to repair its store");
+  log_.warn("restarting to repair the store");
   host_.will_restart();
   drain();
   return {};
@@ -785,7 +780,7 @@ void Member::on_flushed(const Result<void>& flushed) {
 
 void Member::on_flush_timeout() {
   if (awaits_flush_) {
-    on_flushed(Error{ErrorCode::kIo, "the disk has not finished it in time"});
+    on_flushed(Error{ErrorCode::kIo, "the disk did not finish it in time"});
   }
 }
 

@@ -56,7 +56,7 @@ Result<void> PeerSurvey::begin(LocalState local) {
     if (const Result<void> listening = applicant_port_->wait_until_open(); !listening) {
       return invalid("--listen-peer-urls: " + listening.error().message);
     }
-    log_.info("the data directory holds no member; this member asks the others for its place",
+    log_.info("data directory is empty; contacting the other members",
               {{"data-dir", options_.data_dir}});
   }
   ask();
@@ -191,9 +191,10 @@ void PeerSurvey::log_wait(const std::string& reason) {
   const Duration pause = reason == logged_reason_ ? kSameReasonPause : kNewReasonPause;
   if (env_.now() >= logged_at_ + pause) {
     if (applicant_port_) {
-      log_.warn("this member has no data, and waits for its place", {{"reason", reason}});
+      log_.warn("data directory is empty; waiting to join or bootstrap a cluster",
+                {{"reason", reason}});
     } else {
-      log_.warn("this member waits before it starts", {{"reason", reason}});
+      log_.warn("waiting before starting", {{"reason", reason}});
     }
     logged_reason_ = reason;
     logged_at_ = env_.now();

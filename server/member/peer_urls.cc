@@ -70,7 +70,7 @@ void PeerUrls::check(const Configuration& configuration, Runtime& runtime) {
   }
   if (const auto updated = update_marker();
       !updated && !std::exchange(has_logged_marker_error_, true)) {
-    log_.warn("the state of --accept-peer-url cannot be saved; the member tries again",
+    log_.warn("the state of --accept-peer-url cannot be saved; retrying",
               {{"error", updated.error().message}});
   }
   for (const auto& [member, address] : config_.accepted_peers) {

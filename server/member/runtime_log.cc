@@ -69,9 +69,9 @@ void RuntimeLog::on_state_change(GroupId /*group*/, const BasicStatus& status, S
   if (change == StateChange::kSnapshotInstalled) {
     log_.info("installed a snapshot", {{"index", status.snapshot.value()}});
   } else if (change == StateChange::kSteppedDownNoQuorum) {
-    log_.warn("this leader steps down, because no majority answers", {term});
+    log_.warn("leader stepped down; no response from a majority", {term});
   } else {
-    log_.debug("the state of Raft has changed",
+    log_.debug("Raft state changed",
                {{"change", describe(change)}, term, {"last-index", status.last.index.value()}});
   }
 }

@@ -201,12 +201,12 @@ Decision decide_new(const ServerConfig& config, const Answers& answers) {
   for (const DiscoveryAnswer& answer : answers) {
     if (answer.report && answer.report->cluster != config.cluster) {
       return stop(fmt::format(
-          "--initial-cluster-state=new: {} of --initial-cluster is of cluster {:x} already, which "
-          "began with other members or with another --initial-cluster-token. That member may have "
-          "the only copy of its data. To join its cluster, add this member (etcdctl member add), "
-          "and start it with --initial-cluster-state=existing. If it was a member before, remove "
-          "it first (etcdctl member remove). To found a new cluster instead, give the other member "
-          "a new --data-dir",
+          "--initial-cluster-state=new: {} of --initial-cluster already belongs to cluster {:x}, "
+          "which was bootstrapped with different members or a different --initial-cluster-token. "
+          "That member may have the only copy of its data. To join its cluster, add this member "
+          "(etcdctl member add), and start it with --initial-cluster-state=existing. If it was a "
+          "member before, remove it first (etcdctl member remove). To bootstrap a new cluster "
+          "instead, give the other member a new --data-dir",
           env::describe(answer.address), answer.report->cluster.value()));
     }
   }
@@ -274,11 +274,11 @@ Decision decide_existing(const ServeOptions& flags, const ServerConfig& planned,
   }
   ServerConfig config = as_member_of(*report, planned);
   if (find_answer_that_knows(config.self, config.cluster, answers) != nullptr) {
-    return stop(fmt::format(
-        "--data-dir: member {:x} has taken part already, with another data directory. Check that "
-        "its volume is mounted. If it is lost, remove the member and add it again (etcdctl member "
-        "remove, member add)",
-        config.self.value()));
+    return stop(
+        fmt::format("--data-dir: member {:x} has already run with another data directory. Check "
+                    "that its volume is mounted. If it is lost, remove the member and add it again "
+                    "(etcdctl member remove, member add)",
+                    config.self.value()));
   }
   config.initial_names.clear();
   for (const auto& [name, addresses] : planned.others) {
@@ -295,20 +295,19 @@ Result<void> check_confirmation(const ServerConfig& founder, bool has_begun,
                                 const DiscoveryAnswer& answer) {
   const std::string sender = env::describe(answer.address);
   if (!answer.report) {
-    return invalid(fmt::format(
-        "a cluster is founded only when all its members confirm that they hold no data, and {} "
-        "has not confirmed this: {}",
-        sender, answer.report.error().message));
+    return invalid(
+        fmt::format("a cluster is bootstrapped only when all its members confirm that they hold no "
+                    "data, and {} has not confirmed this: {}",
+                    sender, answer.report.error().message));
   }
   const DiscoveryReport& report = *answer.report;
   if (is_from_applicant(report)) {
     const Application other = decode_application(report.data).value_or(Application{});
     if (!has_begun && other.founding != founder.cluster) {
-      return invalid(
-          fmt::format("{} holds no data either, but would not found the same cluster; give all "
-                      "members the same --initial-cluster, --initial-cluster-token and "
-                      "--initial-cluster-state",
-                      sender));
+      return invalid(fmt::format(
+          "{} holds no data either, but would bootstrap a different cluster; give all members the "
+          "same --initial-cluster, --initial-cluster-token and --initial-cluster-state",
+          sender));
     }
   } else if (report.cluster != founder.cluster || contains(report.known_nodes, founder.self)) {
     return invalid(fmt::format("{} holds a cluster that has not elected a leader yet", sender));
@@ -366,7 +365,8 @@ Decision decide_application(const ServerConfig& planned, NodeId id, const Answer
         "has lost its data, there is no leader, and an operator must restore the cluster");
   }
   if (planned.joins) {
-    return wait("no member reports a cluster, and --initial-cluster-state=existing founds none");
+    return wait(
+        "no member reports a cluster, and --initial-cluster-state=existing doesn't bootstrap one");
   }
   return decide_founding(planned, answers);
 }
@@ -404,8 +404,7 @@ std::string find_refusal(const ServerConfig& config, const LocalState& local,
   if (!addresses.empty() && is_majority_of(own.voters) &&
       (!own.joint() || is_majority_of(own.old_voters))) {
     return fmt::format(
-        "the majority is not lost, because members answer at {}. If you want to give them up, stop "
-        "them first{}",
+        "quorum is not lost, because members respond at {}. To abandon them, stop them first{}",
         fmt::join(addresses, ", "),
         has_other_peer_urls(config, local)
             ? ". To make an independent cluster from a copy of a member, run `quorate snapshot "
@@ -459,8 +458,8 @@ Result<void> check_is_no_leftover(const ServeOptions& flags, const ServerConfig&
     return {};
   }
   return invalid(fmt::format(
-      "--data-dir: {} holds a member of cluster {:x}, and its peer {} is of cluster {:x}. This "
-      "directory may have the only copy of its cluster's data, so keep it. Give another "
+      "--data-dir: {} holds a member of cluster {:x}, but its peer {} belongs to cluster {:x}. "
+      "This directory may have the only copy of its cluster's data, so keep it. Give another "
       "--data-dir, or {}",
       flags.data_dir, config.cluster.value(), env::describe(foreign.back()->address),
       foreign.back()->report->cluster.value(),
@@ -479,10 +478,10 @@ bool looks_for_other_clusters(const ServerConfig& config, const LocalState& loca
 Decision stop_for_second_cluster(const ServerConfig& config, NodeId origin,
                                  const std::string& cause, const std::string& first_step = "") {
   Decision decision = stop(fmt::format(
-      "this member stays stopped, because there would be two clusters: {}. Its directory may have "
-      "the only copy of some writes. If its data is the right one, stop the other cluster, and "
-      "overrule this stop with `mv {} {}`. Otherwise, {}give this member an empty data directory, "
-      "and add it to the other cluster (etcdctl member add, --initial-cluster-state=existing)",
+      "this member refuses to run because there would be two clusters: {}. Its directory may have "
+      "the only copy of some writes. If its data is correct, stop the other cluster and override "
+      "this check with `mv {} {}`. Otherwise, {}give this member an empty data directory, and add "
+      "it to the other cluster (etcdctl member add, --initial-cluster-state=existing)",
       cause, env::join(config.node_directory, marker::kSecondCluster),
       env::join(config.node_directory, marker::overruled(origin)), first_step));
   decision.is_second_cluster = true;
@@ -527,14 +526,14 @@ std::optional<Decision> find_earlier_cluster(const ServerConfig& config, const L
   }
   const char* guess = "That member has run before, so this host may have lost its data";
   if (!contains(report.known_nodes, other->id)) {
-    guess = is_unused ? "Probably this member was meant to join that cluster"
-                      : "That cluster has never met this member, so it was probably founded by "
-                        "mistake, without `member add`";
+    guess = is_unused ? "This member was probably meant to join that cluster"
+                      : "That cluster has never met this member, so it was probably bootstrapped "
+                        "by mistake, without `member add`";
   }
   return stop_for_second_cluster(
       config, config.self,
-      fmt::format("it has founded a cluster alone, but its peer URL belongs to member {:x} of the "
-                  "cluster of {}. {}",
+      fmt::format("it bootstrapped a single-member cluster, but its peer URL belongs to member "
+                  "{:x} of the cluster of {}. {}",
                   other->id.value(), env::describe(answer.address), guess),
       fmt::format("remove the old member there (etcdctl member remove {:x}), ", other->id.value()));
 }
@@ -556,21 +555,21 @@ bool waits_for_callers(const ServerConfig& config, const LocalState& local) {
 std::optional<Decision> find_local_stop(const ServeOptions& flags, const ServerConfig& config,
                                         const LocalState& local) {
   if (local.markers.contains(marker::kRemoved)) {
-    return stop(fmt::format(
-        "--data-dir: the member of {} has been permanently removed from the cluster. Keep this "
-        "directory until you are sure that the cluster has all of its data. To take part again, "
-        "add the member anew (etcdctl member add), and start it with "
-        "--initial-cluster-state=existing and an empty directory",
-        flags.data_dir));
+    return stop(
+        fmt::format("--data-dir: the member of {} has been permanently removed from the cluster. "
+                    "Keep this directory until you are sure that the cluster has all of its data. "
+                    "To rejoin, add the member again (etcdctl member add) and start it with "
+                    "--initial-cluster-state=existing and an empty directory",
+                    flags.data_dir));
   }
   if (local.markers.contains(marker::kSecondCluster)) {
     return stop(local.markers.at(marker::kSecondCluster));
   }
   if (flags.force_new_cluster && config.is_first_start) {
-    return stop(fmt::format(
-        "--force-new-cluster: {} holds no member. Remove the flag, because it would act as soon as "
-        "a missing volume returns",
-        flags.data_dir));
+    return stop(
+        fmt::format("--force-new-cluster: {} holds no member. Remove the flag, or it will take "
+                    "effect as soon as a missing volume is mounted again",
+                    flags.data_dir));
   }
   return std::nullopt;
 }

@@ -172,7 +172,7 @@ TEST(StartRules, AnEmptyMemberJoinsOnlyAtTheUnusedPlaceThatAnOperatorHasAdded) {
          {"a wrong list", [](Facts& f) { f.answer(2).configuration = configuration_of({1, 2}); },
           kStop, "member count is unequal"},
          {"a lost directory", [](Facts& f) { f.answer(2).known_nodes = {kSelf}; }, kStop,
-          "has taken part already"},
+          "has already run"},
          {"two clusters",
           [](Facts& f) {
             f.answer(2);
@@ -213,13 +213,13 @@ TEST(StartRules, AnApplicantWaitsUntilItIsAdmittedOrAllMembersAreEmpty) {
       {{"all are empty", all_empty, kFound},
        {"one is silent", [](Facts& f) { f.answer_as_applicant(2); }, kWait, "has not confirmed"},
        {"other flags", [](Facts& f) { f.answer_as_applicant(2, kForeign); }, kWait,
-        "would not found the same cluster"},
+        "would bootstrap a different cluster"},
        {"founding is forbidden",
         [&](Facts& f) {
           all_empty(f);
           f.config.joins = true;
         },
-        kWait, "founds none"},
+        kWait, "doesn't bootstrap one"},
        {"a cluster exists", [](Facts& f) { f.answer(2); }, kWait, "its leader must admit"},
        {"refused", [](Facts& f) { f.answer(2).data = "no"; }, kWait, "does not admit this member"},
        {"admitted", admit, kJoin},
@@ -238,7 +238,7 @@ TEST(StartRules, AMemberIsALeftoverIfOtherClustersAnswerForTheVotersInItsLog) {
   check([](Facts& f) { f.local.phase = Phase::kBeforeServing; },
         {{"silence", unchanged, kResume},
          {"one foreign host", [](Facts& f) { f.answer(2).cluster = kForeign; }, kResume},
-         {"two foreign hosts", &Facts::answer_as_foreigners, kStop, "is of cluster 4e"},
+         {"two foreign hosts", &Facts::answer_as_foreigners, kStop, "belongs to cluster 4e"},
          {"an applicant has no cluster",
           [](Facts& f) {
             f.answer(2).cluster = kForeign;
@@ -294,7 +294,7 @@ TEST(StartRules, ForceActsOnlyWithoutAMajority) {
   check([](Facts& f) { f.flags.force_new_cluster = true; },
         {{"silence", unchanged, kForce},
          {"foreign hosts", &Facts::answer_as_foreigners, kForce},
-         {"a majority", [](Facts& f) { f.answer(2); }, kStop, "give them up, stop them first"},
+         {"a majority", [](Facts& f) { f.answer(2); }, kStop, "abandon them, stop them first"},
          {"a cluster that was founded again",
           [](Facts& f) { f.answer(2).incarnation = Incarnation{9}; }, kStop, "stop them first"},
          {"another member was forced", [](Facts& f) { f.answer_as_forced(2); }, kStop,
@@ -383,26 +383,26 @@ TEST(StartRules, ALoneFounderStopsForAClusterWithAMemberAtItsPeerUrl) {
     f.config.is_first_start = true;
     f.local.phase = Phase::kBeforeServing;
   };
-  check(
-      called_founder,
-      {{"a lost disk", [](Facts& f) { f.answer(2).known_nodes = {kSelf}; }, kStop,
-        "may have lost its data", kLasts},
-       {"a wrong enlargement", [](Facts& f) { f.answer(2); }, kStop, "founded by mistake", kLasts},
-       {"no member at its URL", [](Facts& f) { f.answer_without_self(2); }, kResume},
-       {"a mistyped member add", mistyped_add, kResume},
-       {"added, but founds",
-        [&](Facts& f) {
-          mistyped_add(f);
-          first_start(f);
-        },
-        kStop, "meant to join", kLasts},
-       {"callers get time", first_start, kWait},
-       {"callers have had time",
-        [&](Facts& f) {
-          first_start(f);
-          f.local.open_for = std::chrono::seconds{2};
-        },
-        kResume}});
+  check(called_founder,
+        {{"a lost disk", [](Facts& f) { f.answer(2).known_nodes = {kSelf}; }, kStop,
+          "may have lost its data", kLasts},
+         {"a wrong enlargement", [](Facts& f) { f.answer(2); }, kStop, "bootstrapped by mistake",
+          kLasts},
+         {"no member at its URL", [](Facts& f) { f.answer_without_self(2); }, kResume},
+         {"a mistyped member add", mistyped_add, kResume},
+         {"added, but founds",
+          [&](Facts& f) {
+            mistyped_add(f);
+            first_start(f);
+          },
+          kStop, "meant to join", kLasts},
+         {"callers get time", first_start, kWait},
+         {"callers have had time",
+          [&](Facts& f) {
+            first_start(f);
+            f.local.open_for = std::chrono::seconds{2};
+          },
+          kResume}});
 }
 
 TEST(StartRules, AMemberWithoutALeaderLeavesOnlyAfterALaterCommittedConfiguration) {
@@ -420,7 +420,7 @@ TEST(StartRules, AMemberWithoutALeaderLeavesOnlyAfterALaterCommittedConfiguratio
             f.local.markers[marker::overruled(NodeId{2})];
           },
           kResume},
-         {"a leftover", &Facts::answer_as_foreigners, kStop, "is of cluster 4e"},
+         {"a leftover", &Facts::answer_as_foreigners, kStop, "belongs to cluster 4e"},
          {"a silent host may be of its own cluster",
           [](Facts& f) {
             f.answer_as_foreigners();

@@ -285,7 +285,7 @@ Result<void> StoreRepair::set_store_aside() {
   }
   QUORATE_RETURN_IF_ERROR(files.sync_directory(member));
   QUORATE_RETURN_IF_ERROR(remove_marker(files, node, marker::kStoreFault));
-  log_.warn("this member has set its store aside, and builds a new one",
+  log_.warn("moved the store aside; building a new one",
             {{"reason", fault_reason_}, {"old-store", aside}});
   update([](StoreCondition& condition) { condition = {.is_rebuilding = true}; });
   is_fault_recorded_ = was_damaged_at_start_ = false;
@@ -298,9 +298,8 @@ Result<void> check_has_store(env::Files& files, const std::string& node_director
   const StoreCondition condition = recorded_in(*markers).condition;
   if (!condition.may_be_forced()) {
     return invalid(
-        "the store of this member has diverged from the majority. Force another member, or restore "
-        "the snapshot that "
-        "`quorate snapshot extract` writes from this store");
+        "the store of this member has diverged from the majority. Force a new cluster from another "
+        "member, or restore the snapshot that `quorate snapshot extract` writes from this store");
   }
   if (!condition.is_rebuilding) {
     return {};
@@ -309,8 +308,8 @@ Result<void> check_has_store(env::Files& files, const std::string& node_director
   QUORATE_RETURN_IF_ERROR(log);
   if (!log->can_rebuild_store) {
     return invalid(
-        "this member is replacing its store, and needs a copy from the others. Force another "
-        "member, or first return to the old store (docs/server/troubleshooting.md)");
+        "this member is replacing its store, and needs a copy from the others. Force a new cluster "
+        "from another member, or first return to the old store (docs/server/troubleshooting.md)");
   }
   return {};
 }
@@ -419,7 +418,7 @@ Result<void> StoreRepair::check_can_set_aside() {
   if (const std::uint64_t needed = bytes_in(env_.files(), config_.store_directory);
       needed > *free) {
     return invalid(fmt::format(
-        "the disk has no room for a new store beside the old one, which may have the only copy of "
+        "not enough disk space for a new store beside the old one, which may have the only copy of "
         "some writes. Free {} bytes, or stop this member and move {} to another disk",
         needed, config_.store_directory));
   }

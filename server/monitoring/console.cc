@@ -204,11 +204,14 @@ void add_refusals(OverviewResponse& overview, const std::vector<RefusedMember>& 
 // Returns the error of a member that cannot show the overview, because it has never had a leader.
 rpc::Status explain_missing_leader(const std::vector<RefusedMember>& refused) {
   std::string text =
-      "the cluster is probably down: this member has had no leader since its start. Start the "
+      "the cluster is probably down: this member has had no leader since it started. Start the "
       "other members, or use one of them. If a majority is lost, see \"Quorum loss\" in the "
       "troubleshooting guide";
   for (const RefusedMember& member : refused) {
-    text += ".\nA member was refused, because its peer URL is not registered. " + member.advice();
+    text +=
+        ".\n"
+        "A member was rejected because its peer URL is not registered. " +
+        member.advice();
   }
   return {rpc::Code::kUnavailable, text};
 }

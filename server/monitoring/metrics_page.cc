@@ -52,7 +52,7 @@ void add_member(PrometheusWriter& text, const ServiceContext& context, const Sta
   text.gauge("quorate_memory_budget_bytes", "The memory budget of this member.",
              context.settings.memory_budget);
   text.gauge("quorate_index_memory_limit_bytes",
-             "The index's share of the memory budget, at which puts stop.",
+             "The key index's share of the memory budget, at which puts are rejected.",
              context.settings.index_share);
 }
 
@@ -71,7 +71,7 @@ void add_peers(PrometheusWriter& text, NodeId self, const ServerStats::Values& v
     text.add(static_cast<double>(peer.losses), both(id));
   }
   text.begin("etcd_network_peer_round_trip_time_seconds", MetricKind::kHistogram,
-             "Time until the peer answers a ping.");
+             "Round-trip time of pings to the peer.");
   for (const auto& [id, peer] : values.peers) {
     text.add(peer.round_trips, label("To", hex_of_number(id.value())));
   }
@@ -159,7 +159,7 @@ void add_resources(PrometheusWriter& text, const ServerStats::Resources& resourc
 
 void add_repairs(PrometheusWriter& text, const ServerStats::Values& values) {
   text.begin("quorate_repairs_total", MetricKind::kCounter,
-             "Repairs that this member has begun by itself, also before its last start.");
+             "Automatic store repairs on this member, including those before its last restart.");
   for (const std::string_view kind : kRepairKindNames) {
     const auto count = std::ranges::count(values.repairs, kind,
                                           [](const Repair& each) { return name_of(each.kind); });
@@ -193,9 +193,9 @@ void add_store_condition(PrometheusWriter& text, const StoreCondition& condition
 
 void add_measures(PrometheusWriter& text, NodeId self, const ServerStats::Values& values) {
   text.begin("etcd_disk_wal_fsync_duration_seconds", MetricKind::kHistogram,
-             "Duration of fdatasync calls for the log.");
+             "Duration of fdatasync calls for the WAL.");
   text.add(values.syncs);
-  text.counter("etcd_disk_wal_write_bytes_total", "Bytes written to the log.", values.logged_bytes);
+  text.counter("etcd_disk_wal_write_bytes_total", "Bytes written to the WAL.", values.logged_bytes);
   text.begin("etcd_disk_backend_commit_duration_seconds", MetricKind::kHistogram,
              "Duration of writing a batch of commands to the store, without sync.");
   text.add(values.writes);
@@ -291,7 +291,7 @@ void add_tally(PrometheusWriter& text, const kv::Tally& tally) {
 void add_store(PrometheusWriter& text, const StoreValues& stored) {
   add_tally(text, stored.tally);
   text.begin("quorate_alarm_active", MetricKind::kGauge,
-             "1 while the alarm NOSPACE or CORRUPT is active.");
+             "1 while the NOSPACE or CORRUPT alarm is active.");
   text.add(stored.has_no_space_alarm, label("alarm", "NOSPACE"));
   text.add(stored.has_corrupt_alarm, label("alarm", "CORRUPT"));
   const std::string version = describe_version(stored.version);

@@ -71,7 +71,7 @@ void apply_change(ServiceContext& context, const std::shared_ptr<MembershipReque
             decide_change(request->change, now, request->leader_view, context.settings);
         request->fault = decision.fault;
         if (decision.fault) {
-          return invalid("refused by the rules of members");
+          return invalid("rejected by the membership rules");
         }
         return std::move(decision.target);
       },

@@ -51,7 +51,7 @@ rpc::Status fill_status(const ServiceContext& context, const Status& raft_status
         "this member has not applied its log yet, so its revision and indexes may be too low");
   }
   if (context.backend.store_condition().needs_replacement()) {
-    response.add_errors("the store of this member is damaged; its log names the remedy");
+    response.add_errors("the store of this member is damaged; see its log for what to do");
   }
   for (const kv::Alarm& alarm : store.settings().alarms()) {
     response.add_errors(describe_alarm(alarm));

@@ -55,8 +55,9 @@ SnapshotStreams::SnapshotStreams(env::Env& env, ServiceContext& context)
 
 void SnapshotStreams::open(kv::StoreView view, const rpc::Reply& reply) {
   if (std::cmp_greater(places_.use_count(), limits_.streams)) {
-    reply.finish({rpc::Code::kResourceExhausted,
-                  "this member is sending too many snapshots; wait until one of them has ended"});
+    reply.finish(
+        {rpc::Code::kResourceExhausted,
+         "this member is sending too many snapshots; wait until one of them has finished"});
     return;
   }
   mailbox_.put(std::make_shared<SnapshotStream>(

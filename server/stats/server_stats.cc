@@ -56,8 +56,8 @@ std::string RefusedMember::advice() const {
   return fmt::format(
       "The server at {0} may be a copy of member {1:x}; if so, stop it. If it is the real member, "
       "run `quorate ctl member update {1:x} --peer-urls {0}`. With TLS, it needs a certificate for "
-      "this address. Without a quorum, first restart all "
-      "members with this flag, and join several values with commas: --accept-peer-url={1:x}={0}",
+      "this address. Without a quorum, first restart all members with this flag (comma-separated "
+      "for several members): --accept-peer-url={1:x}={0}",
       url, id.value());
 }
 

@@ -73,8 +73,7 @@ namespace {
 
 Error missing_change(Revision revision) {
   return corrupt(
-      fmt::format("the change at revision {} is missing from the store; replace this member's "
-                  "data with that of another member",
+      fmt::format("the change at revision {} is missing from the store; replace this member",
                   describe(revision)));
 }
 

@@ -13,8 +13,8 @@ namespace {
 
 Error disagreement(const std::string& what) {
   return corrupt(fmt::format(
-      "the data of the store does not belong to its log position: {}; move the folder `store` of "
-      "the data directory away and start this member again, so that it rebuilds the store",
+      "the data of the store does not belong to its log position: {}; move the `store` "
+      "subdirectory out of the data directory and restart this member to rebuild the store",
       what));
 }
 

@@ -36,8 +36,7 @@ Result<bool> visit_page(std::string_view page, VisitSummary visit) {
     in("record_size", summary.info.record_size);
     in("key", summary.key);
     if (in.failed()) {
-      return corrupt(fmt::format("{}; replace this member's data with that of another member",
-                                 in.error().message));
+      return corrupt(fmt::format("{}; replace this member", in.error().message));
     }
     if (!visit(summary)) {
       return false;

@@ -115,7 +115,7 @@ TEST_F(RemoteClientTest, ACommandOfANewerProgramDoesNotReachTheLog) {
   begin_accounts();
   const Client<NewerAccount> client{client_ports_, kPatient};
   EXPECT_THAT(client.propose(CloseAccount{}).get().outcome.detail,
-              HasSubstr("has version 1; run the new program"));
+              HasSubstr("has version 1; run the new version"));
   EXPECT_EQ(*client.propose(DepositWithNote{3}).get(), 3);
 }
 

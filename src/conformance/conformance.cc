@@ -227,7 +227,7 @@ std::vector<Failure> check_state_machine(const MachineUnderTest& tested) {
   Findings findings;
   if (!tested.make || tested.commands.size() < 4 || tested.scratch.empty()) {
     findings.add("the-suite-itself",
-                 "it needs `make`, at least four commands, and a scratch folder");
+                 "it needs `make`, at least four commands, and a scratch directory");
     return findings.take();
   }
   findings.run("the-suite-itself", [&] { MachineSuite{tested, findings}.run(); });

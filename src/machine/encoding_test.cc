@@ -145,13 +145,13 @@ TEST(TypedEncoding, ANewProgramReadsOldDataWithTheDefaultsOfNewFields) {
 TEST(TypedEncoding, AnOldProgramReadsNewDataUntilANewFieldIsUsed) {
   EXPECT_EQ(decoded<OldOrder>(encoded(OrderWithNote{7, ""})).amount, 7);
   const DecodingError error = error_of<OldOrder>(encoded(NewOrder{7, "USD"}));
-  EXPECT_THAT(error.what(), HasSubstr("OldOrder has 2 fields, but this program knows 1"));
+  EXPECT_THAT(error.what(), HasSubstr("OldOrder has 2 fields, but this binary knows 1"));
   EXPECT_TRUE(error.is_other_version);
   EXPECT_TRUE(error_of<OldOrder>(encoded(NewOrder{std::int64_t{1} << 40U})).is_other_version);
 }
 
 TEST(TypedEncoding, AFieldWithAnotherTypeIsDetected) {
-  EXPECT_THAT(error_of<Point>(encoded(NewOrder{7, "USD"})).what(), HasSubstr("other types"));
+  EXPECT_THAT(error_of<Point>(encoded(NewOrder{7, "USD"})).what(), HasSubstr("different types"));
 }
 
 struct Outer {

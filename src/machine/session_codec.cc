@@ -156,7 +156,7 @@ const char* describe(SessionRefusal why) {
       return "another command has already used this number: the session was created twice from one "
              "result, or resumed from an outdated save(); open another one";
     case SessionRefusal::kResultDropped:
-      return "the command was executed, but the group has dropped its result to make room for "
+      return "the command was executed, but the group has dropped its result to make space for "
              "newer ones; keep fewer commands with large results in progress";
   }
   return "the reason is unknown to this version";

@@ -115,10 +115,10 @@ std::string TypedMachineBase::name_needed_version(const DecodingError& error,
                                                   std::uint64_t version) const {
   if (version <= version_) {
     return std::string{error.what()} +
-           "; run the version of the program that wrote this data, and declare new commands with "
+           "; run the application version that wrote this data, and declare new commands with "
            "kSince, and new fields with needed_version()";
   }
-  return std::string{error.what()} + "; this program has version " + std::to_string(version_) +
+  return std::string{error.what()} + "; this binary has version " + std::to_string(version_) +
          ", and this data needs version " + std::to_string(version);
 }
 

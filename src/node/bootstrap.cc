@@ -35,10 +35,9 @@ Result<ClusterId> check_new_cluster(ClusterId planned,
     if (!same_name(answer.report.value().cluster, planned)) {
       return other_name(answer);
     }
-    return invalid(
-        "members: " + name_of_sender(answer) +
-        " has begun with other members than these; use the same ids and addresses on all "
-        "nodes of a new cluster, and Start::kJoin for a node that joins later");
+    return invalid("members: " + name_of_sender(answer) +
+                   " was bootstrapped with different members; use the same IDs and addresses on "
+                   "all nodes of a new cluster, and Start::kJoin for a node that joins later");
   }
   return planned;
 }
@@ -107,7 +106,7 @@ Result<ClusterId> find_cluster(const NodeOptions& options, NodeId self, const Me
       cluster ? find_answer_that_knows(self, cluster.value(), answers) : nullptr;
   if (witness != nullptr) {
     return invalid("directory: n" + std::to_string(self.value()) +
-                   " has taken part in this cluster already, as " + name_of_sender(*witness) +
+                   " has already run in this cluster, as " + name_of_sender(*witness) +
                    " reports, but not with " + options.directory +
                    ". Start it with the directory that it used last. If this directory is lost, "
                    "remove the member and add a new one, with an id that was never used and "

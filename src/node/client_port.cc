@@ -176,8 +176,7 @@ Result<std::unique_ptr<ClientPort>> ClientPort::open(env::Env& env, const NodeOp
     return std::unique_ptr<ClientPort>{};
   }
   if (!options.tls.certificate.empty() && options.client_port.tls.certificate.empty()) {
-    return invalid(
-        "client_port.tls: empty, although `tls` is set; every program could send commands");
+    return invalid("client_port.tls: empty, although `tls` is set; anyone could send commands");
   }
   if (options.client_port.authorize && options.client_port.tls.certificate.empty()) {
     return invalid(
@@ -363,7 +362,7 @@ std::optional<Outcome> ClientPort::check_command(std::string_view client,
       return refused(Refusal::kNeedsUpgrade,
                      "the command needs version " + std::to_string(min_version) + ", but " +
                          node_label(node_.id()) + " has version " + std::to_string(check.version) +
-                         "; run the new program on all members");
+                         "; run the new version on all members");
     }
     check.decode(**command, inspect);
   } catch (const std::exception& error) {

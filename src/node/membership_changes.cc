@@ -51,7 +51,7 @@ Result<Configuration> without_member(const Configuration& now, NodeId member) {
   std::erase(target.voters, member);
   std::erase(target.learners, member);
   if (target.voters.empty()) {
-    return invalid(node_label(member) + " is the last voter; a group without one cannot go on");
+    return invalid(node_label(member) + " is the last voter; a group needs at least one");
   }
   return with_revised_members(target, [&](Members& members) { members.remove(member); });
 }

@@ -18,7 +18,7 @@ constexpr std::array kNames{"command", "read", "other",
 void add_requests(PrometheusWriter& text, const std::string& self,
                   const EventPublisher& publisher) {
   text.begin("quorate_requests_total", MetricKind::kCounter,
-             "Answered requests, by kind and outcome.");
+             "Completed requests, by kind and outcome.");
   constexpr std::array kStatuses{OutcomeStatus::kDone, OutcomeStatus::kRefused,
                                  OutcomeStatus::kUnknown};
   for (std::size_t kind = 0; kind < kNames.size(); ++kind) {
@@ -52,7 +52,7 @@ void add_events(PrometheusWriter& text, const std::string& self, const EventPubl
 
 void add_times(PrometheusWriter& text, const std::string& self, const EventPublisher& publisher) {
   text.begin("quorate_request_duration_seconds", MetricKind::kHistogram,
-             "Time from a request to its answer, by kind.");
+             "Time from a request to its response, by kind.");
   const std::vector<Histogram> answers = publisher.answers();
   for (std::size_t kind = 0; kind < kNames.size(); ++kind) {
     text.add(answers[kind], self + "," + label("kind", kNames[kind]));

@@ -46,13 +46,13 @@ Result<Node> Node::open(const NodeOptions& options, Machines machines,
                         const detail::HeaderLayout& layout) {
   if (layout.version.major != kHeaderVersion.major ||
       layout.version.minor != kHeaderVersion.minor) {
-    return invalid("this program was compiled with the headers of Quorate " +
+    return invalid("this application was compiled with the headers of Quorate " +
                    describe(layout.version) + ", but runs with the library of " +
                    describe(library_version()) +
                    "; compile it again, or load the matching library");
   }
   if (layout.options_size != sizeof(NodeOptions)) {
-    return invalid("in this program NodeOptions takes " + std::to_string(layout.options_size) +
+    return invalid("in this application NodeOptions takes " + std::to_string(layout.options_size) +
                    " bytes, and in the library " + std::to_string(sizeof(NodeOptions)) +
                    ": compile both with the same flags, such as -D_GLIBCXX_DEBUG");
   }
@@ -62,10 +62,9 @@ Result<Node> Node::open(const NodeOptions& options, Machines machines,
     QUORATE_RETURN_IF_ERROR(opened);
     return Node{std::move(*opened)};
   } catch (const std::system_error& refusal) {
-    return Error{ErrorCode::kExhausted,
-                 std::string{refusal.what()} +
-                     ": the system allows this process, or its user, no more; "
-                     "raise the limit (ulimit -n, ulimit -u)"};
+    return Error{ErrorCode::kExhausted, std::string{refusal.what()} +
+                                            ": this process or its user has reached a system "
+                                            "limit; raise the limit (ulimit -n, ulimit -u)"};
   }
 }
 

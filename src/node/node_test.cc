@@ -168,7 +168,7 @@ TEST_F(ApiTest, ANodeThatHasLostItsDirectoryIsRefused) {
   for (const std::size_t wiped : {0, 1}) {
     const auto opened = open(options_of(members_[wiped], Start::kNewCluster));
     ASSERT_FALSE(opened.has_value());
-    EXPECT_THAT(opened.error().message, HasSubstr("has taken part in this cluster already"));
+    EXPECT_THAT(opened.error().message, HasSubstr("has already run in this cluster"));
     EXPECT_THAT(opened.error().message, HasSubstr("n3 at " + members_[2].address));
   }
   EXPECT_FALSE(open(options_of(members_[0], Start::kJoin)).has_value());
@@ -182,7 +182,7 @@ TEST_F(ApiTest, ANodeWithOtherMembersIsRefused) {
   const auto opened = open(options_of(all[1], Start::kNewCluster));
   ASSERT_FALSE(opened.has_value());
   EXPECT_THAT(opened.error().message,
-              HasSubstr("n1 at " + all[0].address + " has begun with other members"));
+              HasSubstr("n1 at " + all[0].address + " was bootstrapped with different members"));
 }
 
 TEST_F(ApiTest, MembersMayHaveAnotherOrderButNotOtherAddresses) {
@@ -426,7 +426,7 @@ TEST_F(ApiTest, AfterAnExceptionInAStateMachineRequestsAreRefusedWithTheReason) 
   const Outcome later = node(1).group().propose("1").get();
   EXPECT_EQ(later.status, OutcomeStatus::kRefused);
   EXPECT_THAT(later.detail, HasSubstr("no such number"));
-  EXPECT_EQ(later.leader, kNoNode) << "otherwise, the client would repeat the command here";
+  EXPECT_EQ(later.leader, kNoNode) << "otherwise, the client would rerun the command here";
   const GroupStatus status = node(1).group().status().get().value();
   EXPECT_EQ(status.health, Health::kStateMachineFailed);
   EXPECT_EQ(status.role, Role::kLeader);

@@ -42,8 +42,7 @@ Result<std::shared_ptr<const tls::Credentials>> load_tls_files(const std::string
   }
   if (files.certificate.empty() || files.key.empty() || files.trusted_ca.empty()) {
     return invalid(field +
-                   ": set the certificate, the key and the CA; otherwise, every program could "
-                   "connect");
+                   ": set the certificate, the key and the CA; otherwise, anyone could connect");
   }
   auto credentials = tls::Credentials::load(tls_options_of(files, protocol));
   if (!credentials) {

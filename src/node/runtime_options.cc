@@ -163,11 +163,11 @@ Result<void> check_start(const NodeOptions& options, NodeId self, const Members&
         "initial_snapshot: a node that joins receives the data from the leader; omit it");
   }
   if (!options.initial_snapshot.empty() && options.groups.empty()) {
-    return invalid("initial_snapshot: `groups` is empty; pass the folder to Node::create()");
+    return invalid("initial_snapshot: `groups` is empty; pass the directory to Node::create()");
   }
   if (options.lease_reads && options.quiesce_after.count() > 0) {
     return invalid(
-        "lease_reads: cannot be combined with quiesce_after; a sleeping leader has no lease");
+        "lease_reads: cannot be combined with quiesce_after; a quiescent leader has no lease");
   }
   for (const GroupId group : options.groups) {
     if (group == GroupId{}) {
@@ -203,11 +203,11 @@ Result<NodeOptions> options_from_arguments(int count, const char* const* argumen
   const std::vector<std::string> words(arguments, arguments + count);
   const Error usage = invalid(
       "usage: " + (words.empty() ? "PROGRAM" : words[0]) +
-      " DIRECTORY ADDRESS [--new | --join ID] [--listen ADDRESS] [--tls FOLDER NAME]\n"
-      "         [--clients ADDRESS [--client-tls FOLDER NAME] [--manage]] MEMBER...\n"
+      " DIRECTORY ADDRESS [--new | --join ID] [--listen ADDRESS] [--tls DIR NAME]\n"
+      "         [--clients ADDRESS [--client-tls DIR NAME] [--manage]] MEMBER...\n"
       "  ADDRESS is HOST:PORT. A MEMBER is ID=HOST:PORT, or HOST:PORT if its position is its id.\n"
       "  At the first start, use --new for a new cluster, or --join with an unused id.\n"
-      "  With --new, --from FOLDER starts from a backup or from other existing data.");
+      "  With --new, --from DIR starts from a backup or from other existing data.");
   if (words.size() < 4) {
     return usage;
   }
@@ -215,7 +215,7 @@ Result<NodeOptions> options_from_arguments(int count, const char* const* argumen
   for (std::size_t i = 3; i < words.size(); ++i) {
     if ((words[i] == "--new" && options.start == Start::kJoin) ||
         (words[i] == "--join" && options.start == Start::kNewCluster)) {
-      return invalid("--new and --join exclude each other; use --join if the cluster exists");
+      return invalid("--new and --join are mutually exclusive; use --join if the cluster exists");
     }
     if (words[i] == "--new") {
       options.start = Start::kNewCluster;

@@ -25,7 +25,8 @@ TEST(OptionsFromArguments, AWrongJoinNamesTheRemedy) {
   EXPECT_THAT(parse_arguments({"--join", "a:1"}).error().message, HasSubstr("write a number"));
   EXPECT_THAT(parse_arguments({"0=a:1"}).error().message, HasSubstr("write a number"));
   EXPECT_THAT(parse_arguments({"--join", "1", "a:1"}).error().message, HasSubstr("never used"));
-  EXPECT_THAT(parse_arguments({"--join", "2", "--new"}).error().message, HasSubstr("exclude"));
+  EXPECT_THAT(parse_arguments({"--join", "2", "--new"}).error().message,
+              HasSubstr("mutually exclusive"));
 }
 
 }  // namespace

@@ -46,7 +46,7 @@ Result<NodeStorage> NodeStorage::open(env::Env& env, const RuntimeOptions& optio
   }
   storage.lost = std::move(opened->lost);
   if (opened->torn) {
-    log_note(observer, "the end of the log is torn or damaged, and is removed",
+    log_note(observer, "the end of the log is torn or damaged; truncating it",
              {{"error", wal::describe(*opened->torn)},
               {"advice",
                "this is normal after a crash. Otherwise check the disk, because the end may have "

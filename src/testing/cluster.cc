@@ -36,7 +36,7 @@ T await_answer(Simulation& simulation, Future<T> future) {
   std::optional<T> answer = simulation.await(std::move(future));
   throw_if_failed(simulation);
   if (!answer) {
-    throw Failure{"A request was never answered. This is a bug in Quorate."};
+    throw Failure{"A request never completed. This is a bug in Quorate."};
   }
   return *std::move(answer);
 }

@@ -102,7 +102,7 @@ void FatalSignalReport::activate() const { active_report = this; }
 void FatalSignalReport::print(const char* signal) const {
   print_in_handler("Seed ");
   print_in_handler(seed_);
-  print_in_handler(" ends the program with ");
+  print_in_handler(" terminates the process with ");
   print_in_handler(signal);
   print_in_handler(".\n");
   ::alarm(kSecondsForDetails);

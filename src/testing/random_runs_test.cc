@@ -258,11 +258,10 @@ TEST(LocalData, TheOrderOfAHashTableIsNotCalledOmittedState) {
 }
 
 TEST(FatalSignalDeathTest, AnAbortPrintsTheSeedAndTheSteps) {
-  EXPECT_EXIT(
-      static_cast<void>(run_with(Mistake::kAborts, 7)), KilledBySignal(SIGABRT),
-      AllOf(HasSubstr(
-                "Seed 7 ends the program with SIGABRT.\nThe state machine is executing Borrow{"),
-            HasSubstr("{.seed = 7}:\n  at ")));
+  EXPECT_EXIT(static_cast<void>(run_with(Mistake::kAborts, 7)), KilledBySignal(SIGABRT),
+              AllOf(HasSubstr("Seed 7 terminates the process with SIGABRT.\n"
+                              "The state machine is executing Borrow{"),
+                    HasSubstr("{.seed = 7}:\n  at ")));
 }
 
 TEST(FatalSignalDeathTest, AStackOverflowPrintsTheStepsOfTheClusterThatRuns) {
@@ -272,7 +271,7 @@ TEST(FatalSignalDeathTest, AStackOverflowPrintsTheStepsOfTheClusterThatRuns) {
     cluster.propose(Borrow{1});
     cluster.propose(Borrow{1});
   };
-  EXPECT_DEATH(overflow(), AllOf(HasSubstr("Seed 5 ends the program with SIGSEGV"),
+  EXPECT_DEATH(overflow(), AllOf(HasSubstr("Seed 5 terminates the process with SIGSEGV"),
                                  HasSubstr("Borrow{1} to n")));
 }
 
@@ -281,7 +280,7 @@ TEST(FatalSignalDeathTest, TheHandlerOfTheProgramStillRuns) {
     std::signal(SIGABRT, [](int) { std::raise(SIGUSR1); });
     static_cast<void>(run_with(Mistake::kAborts));
   };
-  EXPECT_EXIT(abort_with_handler(), KilledBySignal(SIGUSR1), "Seed 1 ends the program");
+  EXPECT_EXIT(abort_with_handler(), KilledBySignal(SIGUSR1), "Seed 1 terminates the process");
 }
 
 }  // namespace

@@ -303,7 +303,7 @@ void OutboundConnection::line_corrupt(const Error& why) {
   ++context_.counters.malformed;
   context_.notice(Problem::kMalformed, peer_,
                   name() + " sent invalid data: " + why.message +
-                      "; check which program runs there, and its version");
+                      "; check which process runs there, and its version");
   lose(why, next_delay());
 }
 
@@ -481,7 +481,7 @@ void InboundConnection::give_up(const std::string& why) {
   context_.notice(Problem::kMalformed, known ? caller_.from : kNoNode,
                   "a connection from " + (known ? node_label(caller_.from) + " at " : "") + from_ +
                       " is closed: it sent " + why +
-                      "; check which program runs there, and its version");
+                      "; check which process runs there, and its version");
   end();
 }
 

@@ -35,7 +35,7 @@ std::optional<HandshakeRefusal> check_cluster(const Hello& mine, const Hello& ot
   return HandshakeRefusal{
       RefusalReason::kWrongCluster,
       describe(other) + " and " + describe(mine) +
-          " belong to different clusters; did they begin with different members, or is an "
+          " belong to different clusters; were they bootstrapped with different members, or is an "
           "address of one in the configuration of the other?"};
 }
 

@@ -136,8 +136,8 @@ Result<Identity> DataDirectory::read_identity(env::Files& files, const std::stri
   if (text.error().code == ErrorCode::kNotFound) {
     return Error{ErrorCode::kNotFound,
                  path +
-                     " is not the directory of a node: it has no identity. Create a new node "
-                     "explicitly, and add a node that has lost its disk as a new one"};
+                     " does not contain a Quorate node. If this node has run before, check the "
+                     "path and the mount; if its data is lost, add the node under a new ID"};
   }
   return text.error();
 }

@@ -324,7 +324,7 @@ Result<Manifest> SnapshotStore::copy_in(GroupId group, const LogPosition& last,
   const auto names = list_snapshot_files(files_, from);
   QUORATE_RETURN_IF_ERROR(names);
   if (std::ranges::all_of(*names, is_empty_folder)) {
-    return invalid(from + " contains no files; give the folder of a snapshot or of a backup");
+    return invalid(from + " contains no files; pass the directory of a snapshot or a backup");
   }
   QUORATE_RETURN_IF_ERROR(remove_group(group));  // finish() would keep an earlier attempt
   const auto inside = begin(group, last);
@@ -352,7 +352,7 @@ Result<void> SnapshotStore::copy_out(GroupId group, const LogPosition& last, std
     to.pop_back();
   }
   if (to.empty() || files_.exists(to)) {
-    return invalid("'" + to + "' is not a new name; give a folder that does not exist yet");
+    return invalid("'" + to + "' is not a new name; choose a directory that does not exist yet");
   }
   const auto held = send(group, last);
   QUORATE_RETURN_IF_ERROR(held);

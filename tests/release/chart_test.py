@@ -321,7 +321,7 @@ def test_the_default_cluster_needs_no_command_after_accidents(release):
     release.helm("install")
     with Writer(release) as writer:
         writer.check("the installation", 3)
-        assert re.search(f"the memory budget is set.*{512 << 20}", kubectl("logs quorate-0"))
+        assert re.search(f"memory budget set.*{512 << 20}", kubectl("logs quorate-0"))
         # Only members can use the peer port.
         assert "etcdserver" in release.curl(2380, "quorate-peer-tls", "--insecure")
         assert "etcdserver" not in release.curl(2380, None, "--insecure")
@@ -365,7 +365,7 @@ def test_one_volume_is_enough_for_a_recovery_and_no_second_cluster_is_founded(re
     # Two members with empty volumes wait, and the third stays alive.
     release.delete_volumes(1, 2)
     for number in (1, 2):
-        release.wait_for_log(number, "waits for its place")
+        release.wait_for_log(number, "waiting to join or bootstrap")
     poll("no pod is ready", lambda: not ready_addresses(Client(release.host), "quorate"))
     assert "kept" in release.etcdctl(0, "get key --consistency=s")
 
@@ -382,7 +382,7 @@ def test_one_volume_is_enough_for_a_recovery_and_no_second_cluster_is_founded(re
     delete(*(f"pvc/data-quorate-{number}" for number in range(3)))
     kubectl("scale statefulset quorate --replicas=3")
     for number in range(3):
-        release.wait_for_log(number, "founds none")
+        release.wait_for_log(number, "doesn't bootstrap one")
 
 
 def check_that_shrinking_is_refused(release):
@@ -536,7 +536,7 @@ def test_a_snapshot_fills_a_new_release_and_a_failed_restore_founds_no_empty_clu
     assert "INSTALLATION FAILED" in output and "/backup/missing.db" in output, output
     release.upgrade("restore.enabled=false")
     for number in range(3):
-        release.wait_for_log(number, "founds none")
+        release.wait_for_log(number, "doesn't bootstrap one")
 
     output = release.restore("upgrade --reuse-values", "restore.snapshot=saved.db", "storage.directory=restored-2")
     assert "restored revision" in output, output

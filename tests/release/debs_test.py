@@ -202,7 +202,7 @@ def test_programs_compile_with_the_library(debian):
 
 
 def test_the_lab_simulates_and_serves_the_playground(request, debian):
-    run("apt-get install -y /dist/quorate-lab_*.deb; quorate-lab sim --seed 7; man quorate-lab-play")
+    run("apt-get install -y /dist/quorate-lab_*.deb; quorate-lab sim --seed 4; man quorate-lab-play")
     run("systemd-run --unit play --uid nobody quorate-lab play --no-browser")
     request.addfinalizer(lambda: run("systemctl stop play"))
     assert "playground.wasm" in run("curl -f --retry 6 --retry-connrefused 127.0.0.1:8379")

@@ -54,8 +54,8 @@ def test_the_manifest_records_etcd_and_its_copy_brings_back_a_deletion(quorate):
 
                 def is_undone_from_copy():
                     execute("rclone", f"--config={STATE}/rclone/rclone.conf", "copy", "backup:", copy, check=False)
-                    return "Keys brought back: 1" in execute(quorate, "backup", "undo", copy, "/registry/configmaps/default/",
-                                                             f"--as-of={revision}", "--yes", *host.client_flags(), check=False)
+                    return "Keys restored: 1" in execute(quorate, "backup", "undo", copy, "/registry/configmaps/default/",
+                                                         f"--as-of={revision}", "--yes", *host.client_flags(), check=False)
 
                 poll("the copy has the deleted object", is_undone_from_copy)
                 assert kubectl("get configmap precious -o jsonpath={.data.value}") == "kept"

@@ -79,7 +79,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: quorate, instance: a}
             exp_annotations:
-              summary: a knows no leader.
+              summary: a has no leader.
               runbook: docs/server/monitoring.md#quoratenoleader
   - name: QuorateNoLeader does not fire if an election has just begun
     interval: 1m
@@ -209,7 +209,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: quorate, instance: a}
             exp_annotations:
-              summary: a runs, but takes no part in its cluster.
+              summary: a is running, but its replica has stopped.
               runbook: docs/server/monitoring.md#quoratememberfenced
   - name: QuorateMemberFenced does not fire if the store answers
     interval: 1m
@@ -370,7 +370,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: quorate, instance: a, disk: log}
             exp_annotations:
-              summary: A disk of a has little room.
+              summary: A disk of a is low on space.
               runbook: docs/server/monitoring.md#quoratediskspacelow
   - name: QuorateDiskSpaceLow fires if a second copy of the store does not fit
     interval: 1m
@@ -385,7 +385,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: quorate, instance: a, disk: store}
             exp_annotations:
-              summary: A disk of a has little room.
+              summary: A disk of a is low on space.
               runbook: docs/server/monitoring.md#quoratediskspacelow
   - name: QuorateDiskSpaceLow does not fire if 510 MB are free
     interval: 1m
@@ -407,7 +407,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: quorate, instance: a}
             exp_annotations:
-              summary: The index of a is outgrowing its memory budget.
+              summary: The key index of a is outgrowing its memory budget.
               runbook: docs/server/monitoring.md#quoratememorylow
   - name: QuorateMemoryLow does not fire if the index uses 79% of its share
     interval: 1m
@@ -427,7 +427,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: quorate}
             exp_annotations:
-              summary: quorate refuses puts because of the alarm NOSPACE.
+              summary: quorate rejects puts because of the NOSPACE alarm.
               runbook: docs/server/monitoring.md#quoratenospace
   - name: QuorateNoSpace does not fire if the alarm is not active
     interval: 1m
@@ -446,7 +446,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: quorate}
             exp_annotations:
-              summary: quorate refuses requests because of the alarm CORRUPT.
+              summary: quorate rejects requests because of the CORRUPT alarm.
               runbook: docs/server/monitoring.md#quoratecorruption
   - name: QuorateCorruption does not fire if the alarm is not active
     interval: 1m

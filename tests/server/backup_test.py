@@ -670,7 +670,7 @@ def test_undo_brings_back_the_values_of_its_moment_for_its_prefix_and_interval(c
     undo = "undo", "/app/", f"--as-of={as_of}", f"--to={last}"
     plan = run(*backup.words(*undo), input="").stdout
     assert len(re.findall("^  /app/", plan, re.M)) == 29
-    assert "older value: 1\n" in plan and "not brought back: 1\n" in plan
+    assert "older value: 1\n" in plan and "not restored: 1\n" in plan
     for answer in "", "no\n":
         assert run(*backup.words(*undo), input=answer).returncode == 1
         assert state_of(member) == model.state
@@ -777,7 +777,7 @@ def test_the_printed_command_brings_back_a_namespace_from_before_its_marking(mod
     assert "no longer exists" in run(*backup.words("undo", "/k8s/pods/", f"--as-of={marking}"), input="").stderr
     assert "did not exist" in backup.error_of("undo", "--namespace=shoq", f"--as-of={marking}")
     done = printed_command()
-    assert done.stderr == "" and re.search(f"Other namespaces still lack.*\n  {NOT_SHOP[1]}, deleted at ", done.stdout)
+    assert done.stderr == "" and re.search(f"Other namespaces are still missing.*\n  {NOT_SHOP[1]}, deleted at ", done.stdout)
     state = state_of(model.member)
     assert values_of(state) == expected and in_order_of_creation(state, SHOP)
 
@@ -924,7 +924,7 @@ def test_undo_leaves_out_controlled_pods_and_retired_versions(model, saved):
     model.put(widgets, definition("v1"))
     done = saved.run("undo", "--namespace=shop", "--yes")
     assert done.returncode == 0 and left_out_by(done).keys() == harmful.keys()
-    assert "lacks the version v1alpha1" in done.stderr and "second pod" in done.stderr
+    assert "is missing version v1alpha1" in done.stderr and "second pod" in done.stderr
     assert {key for key in state_of(model.member) if "/pods/" in key or "/widgets/" in key} == {
         "/k8s/pods/shop/a", "/k8s/pods/shop/bare", "/k8s/pods/shop/encrypted", "/k8s/example.com/widgets/shop/a"}
 
@@ -1072,7 +1072,7 @@ def test_undo_notices_a_deletion_that_begins_while_it_waits_for_the_answer(model
     saved.save()
     with background(saved.quorate, "backup", "undo", saved.file, f"--endpoints={model.member.client_url}", *saved.printed_words(),
                     stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as undo:
-        assert any("Keys to bring back" in line for line in undo.stdout)
+        assert any("Keys to restore" in line for line in undo.stdout)
         model.put(DATABASE, object_of("Database", is_marked=True))
         assert DATABASE in undo.communicate("yes\n")[1]
     assert undo.returncode == 1 and state_of(model.member) == model.state
@@ -1132,7 +1132,7 @@ def test_later_deletions_return_except_for_credentials_that_the_mistake_does_not
     saved.save()
     done = saved.run("undo", *saved.printed_words(), "--yes")
     assert done.returncode == 0 and left_out_by(done).keys() == {SECRET, binding}
-    assert re.search(f"deleted after the mistake, and come back as well:\n  {later} .*\n  Left out", done.stdout)
+    assert re.search(f"deleted after the mistake and are restored as well:\n  {later} .*\n  Left out", done.stdout)
     assert re.search(f"were not in the plan.*\n  {SECRET}, deleted at revision", done.stderr)
     assert {owned, SECRET, binding, later} & set(state_of(model.member)) == {owned, later}
     assert saved.run("undo", binding, *saved.printed_words()[1:], "--yes").returncode == 0 and binding in state_of(model.member)
@@ -1194,7 +1194,7 @@ def test_a_stored_key_controls_neither_the_terminal_nor_the_printed_command(mode
     found = saved.run("deletions", "--at-least=1").stdout
     words, = re.findall("^  quorate backup undo (.*)", found, re.M)
     done = run("bash", "-c", f"{saved.quorate} backup undo --endpoints={model.member.client_url} {words}", input="", cwd=folder)
-    assert "Keys to bring back, as of revision" in done.stdout and "nothing was written" in done.stderr
+    assert "Keys to restore, as of revision" in done.stdout and "nothing was written" in done.stderr
     run("sh", "-c", f"true {words}", cwd=folder)
     assert len(words.split()) <= 8 and not re.search("[\0\x1b]", found + done.stdout + done.stderr)
     assert not (folder / "forged").exists()

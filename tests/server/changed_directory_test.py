@@ -126,7 +126,7 @@ def test_an_empty_member_that_waits_ends_if_its_volume_is_mounted(cluster, folde
     volume = c.data.rename(folder / "volume")
     before = checksums(volume)
     c.launch()
-    c.wait_for_log("the data directory holds no member")
+    c.wait_for_log("data directory is empty")
     mount("--bind", volume, c.data)
     assert_ends_with(c, f"{c.data}/member has appeared")
     assert checksums(volume) == before

@@ -85,7 +85,7 @@ def test_a_killed_member_gives_what_its_cluster_has_answered(etcd, cluster, file
 
     done = extract(a.data)
     assert done.stdout.startswith(f"extracted revision {expected['revision']} with {len(expected['keys'])} keys")
-    assert "lacks the writes" in done.stderr and done.stderr.count("WARNING") == 1
+    assert "is missing any writes" in done.stderr and done.stderr.count("WARNING") == 1
     assert file.stat().st_mode & 0o777 == 0o600
     assert content(restore()) == expected
     assert content(restore(etcd)) == expected
@@ -369,7 +369,7 @@ def test_the_alarm_corrupt_causes_a_warning(cluster, extract):
     member.call("maintenance/alarm", action="ACTIVATE", alarm="CORRUPT", memberID=1)
     member.kill()
     done = extract(member.data)
-    assert done.returncode == 0 and "the alarm CORRUPT is active" in done.stderr
+    assert done.returncode == 0 and "the CORRUPT alarm is active" in done.stderr
 
 
 def test_wrong_arguments_are_explained(quorate, etcd, cluster, folder, file):

@@ -66,7 +66,7 @@ def test_unused_files_of_the_log_make_room_for_the_store(cluster, disk):
     member = start_with_spare_segments(cluster, disk)
     fill(disk)
     until(lambda: put_large_value(member) and "the disk of the store is full" in member.log())
-    member.wait_for_log("the disk of the store has room again")
+    member.wait_for_log("store disk has free space again")
     member.put("k", "v")
 
 
@@ -147,7 +147,7 @@ def test_a_snapshot_is_extracted_from_a_read_only_disk_but_not_onto_a_full_one(q
         for size in "4k", "40k", "1m":  # too small for the copy of the store, for its first writes, and for the snapshot
             resize(small, size)
             done = run(quorate, "snapshot", "extract", disk, small / "saved.snap")
-            assert done.returncode == 1 and "the disk is full; make room" in done.stderr, (size, done.stderr)
+            assert done.returncode == 1 and "the disk is full; free up" in done.stderr, (size, done.stderr)
             assert not list(small.iterdir())
         resize(small, "4m")
         assert "revision 3 with 1 key" in output_of(quorate, "snapshot", "extract", disk, small / "saved.snap")

@@ -14,7 +14,7 @@ from harness.http2 import DATA, END_HEADERS, HEADERS, PREFACE, frame, grpc_head
 
 READY = "ready to serve client requests"
 # A busy test machine can cause these warnings.
-SLOW = ("apply request took too long", "slow fdatasync", "a delay is long for the election timeout")
+SLOW = ("apply request took too long", "slow fdatasync", "delay is close to the election timeout")
 
 
 def events(path, message=None):
@@ -85,7 +85,7 @@ def test_failed_calls_are_logged_after_sigusr1(cluster):
     member = cluster.start_single()
     member.try_call("lease/revoke", ID=1)
     member.process.send_signal(signal.SIGUSR1)
-    wait_for(member, "the log's level was changed")
+    wait_for(member, "log level changed")
     member.try_call("auth/authenticate", password=["planted"])
     member.try_get("k", revision=99)
     member.stop()
@@ -162,7 +162,7 @@ def test_the_audit_log_and_a_metric_count_each_dropped_record(cluster):
     member = start_with_stdout(cluster, subprocess.PIPE, "--audit-log=stdout", "--audit-keys=/")
     for _ in range(40):
         audit_a_megabyte(member)
-    assert wait_for(member, "cannot write to a log output, so lines are lost")["output"] == "stdout"
+    assert wait_for(member, "cannot write to a log output; dropping lines")["output"] == "stdout"
     dropped = member.metric("quorate_audit_dropped_records_total")
     assert member.metric("quorate_log_dropped_lines_total") == 0
     written = 0

@@ -102,7 +102,7 @@ def remove_two_members(cluster):
     leader = cluster.leader()
     cluster.remove(leader)
     assert leader.wait_for_exit() == 0 and REMOVED in leader.log()
-    assert_refused(leader, "To take part again, add the member anew")
+    assert_refused(leader, "To rejoin, add the member again")
     until(lambda: cluster.try_etcdctl("put", "k", "y").returncode == 0)
 
     down = cluster.followers()[0]
@@ -119,7 +119,7 @@ def start_refused_members(cluster):
     wiped.flags.append("--initial-cluster-state=existing")
     wiped.kill()
     shutil.rmtree(wiped.data)
-    assert_refused(wiped, "has taken part already")
+    assert_refused(wiped, "has already run")
 
 
 def force_new_cluster(cluster):
@@ -166,7 +166,7 @@ def test_a_member_that_has_lost_its_directory_does_not_create_the_cluster_again(
     shutil.rmtree(a.data)
     assert_refused(a, "already been bootstrapped")
     a.initial_members += cluster.define("c")
-    assert_refused(a, "began with other members")
+    assert_refused(a, "was bootstrapped with different members")
 
 
 @pytest.mark.parametrize("cluster", ["quorate", "etcd"], indirect=True)
@@ -202,7 +202,7 @@ def test_the_step_that_top_names_corrects_a_peer_url_without_a_quorum(quorate, c
         return " ".join((done.stdout + done.stderr).split())
 
     for member in a, b:
-        member.wait_for_log("a member was refused, because its peer URL is not registered")
+        member.wait_for_log("rejected a member because its peer URL is not registered")
         text = until(lambda: "may be a copy" in (text := top(member)) and text)
     flag, = re.findall(r"--accept-peer-url=\S+", text)
     update, = re.findall("`quorate ctl (member update .*?)`", text)

@@ -371,7 +371,7 @@ def test_a_full_index_raises_nospace_while_the_member_can_still_recover(cluster,
             with pytest.raises(grpc.RpcError) as refusal:
                 for each in requests:
                     send(each, timeout=TIMEOUT)
-            assert "fills the memory of the members; compact the history" in refusal.value.details()
+            assert "has filled the members' memory; compact the history" in refusal.value.details()
             return member.call("maintenance/alarm").get("alarms")
 
         fill_until_alarm()
@@ -382,7 +382,7 @@ def test_a_full_index_raises_nospace_while_the_member_can_still_recover(cluster,
     member.kill()
     member.start()
     assert member.call("kv/range", key=encoded("k"), range_end=encoded("l"), limit=10)["kvs"]
-    assert "fills the memory" in member.try_call("kv/put", key=encoded("k"))[1]["message"]
+    assert "has filled the members' memory" in member.try_call("kv/put", key=encoded("k"))[1]["message"]
     all_keys = {"key": b"k", "range_end": b"l"}
     stalled = [Call(member, "Watch.Watch", create_request={**all_keys, "start_revision": 2}) for _ in range(40)]
     stalled.append(Call(member, "KV.Range", **all_keys, limit=200_000))
@@ -407,7 +407,7 @@ def test_members_with_different_budgets_apply_all_commands_alike(cluster):
     # The keys exceed the index's share of the small member, and a list of them exceeds its largest response.
     for number in range(70):
         large.put(f"{number:02}" + "k" * 1_000_000, "v")
-    small.wait_for_log("memory is low for the index")
+    small.wait_for_log("memory is low for the key index")
     assert small.metric("quorate_index_memory_bytes") > small.metric("quorate_index_memory_limit_bytes")
     small.put("after", "the warning")
     some_keys = {"key": encoded("0"), "range_end": encoded("1")}
@@ -433,7 +433,7 @@ def test_members_with_different_budgets_apply_all_commands_alike(cluster):
 
 @pytest.mark.parametrize("limit, flags, budget, logged", [
     (300 * MIB, [], 300 * MIB, "/sys/fs/cgroup/"),
-    (50 * MIB, [], 128 * MIB, "the memory budget is too small"),
+    (50 * MIB, [], 128 * MIB, "memory budget raised to the minimum"),
     (300 * MIB, ["--memory-budget=1GiB"], 1024 * MIB, "--memory-budget exceeds the available memory")])
 def test_the_budget_follows_the_limit_of_the_container(cluster, limit, flags, budget, logged):
     """The member sees ordinary files instead of the control groups, in a mount namespace of its own."""

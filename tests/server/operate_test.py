@@ -72,7 +72,7 @@ def test_the_log_can_be_in_another_directory_which_is_then_required(cluster, fol
     there = member.flags[-2:]
     del member.flags[-2:]
     assert member.run_until_exit() == 1
-    assert "give the --wal-dir that this member began with" in member.log()
+    assert "pass the member's original --wal-dir" in member.log()
     member.flags += there
     member.start()
     assert member.get("k") == "v"
@@ -88,7 +88,7 @@ def test_invalid_flags_are_refused_before_anything_is_written(quorate, folder):
             (["--advertise-client-urls", "http://node1:1/x"], "the port is not a number"),
             (["--listen-client-urls", "http://node1.invalid:1"], "cannot listen at node1.invalid:1"),
             (["--initial-cluster", f"b={urls['peer']}"], "--name: 'a' is not in --initial-cluster"),
-            (["--initial-cluster", "a=http://127.0.0.1:3"], "other peer URLs for 'a'"),
+            (["--initial-cluster", "a=http://127.0.0.1:3"], "different peer URLs for 'a'"),
             (["--listen-client-urls", urls["peer"]], "127.0.0.1:2 is in --listen-peer-urls as well"),
             (["--listen-client-http-urls", urls["client"]], "http-urls: 127.0.0.1:1 is in --listen-client-urls as well"),
             (["--data-dir", folder / "etcd"], "is a data directory of etcd"),
@@ -155,7 +155,7 @@ def test_the_folder_member_is_refused_as_a_data_directory(cluster):
     member = cluster.start_single()
     member.stop()
     member.data /= "member"
-    assert not member.try_start() and "give the directory above it" in member.log()
+    assert not member.try_start() and "pass its parent" in member.log()
 
 
 def test_a_restarted_member_never_returns_an_older_state(cluster):

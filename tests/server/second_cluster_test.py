@@ -12,7 +12,7 @@ from harness.migration import Migration
 
 pytestmark = pytest.mark.usefixtures("etcd")
 FORCE = "--force-new-cluster"
-FOUNDED = "it has founded a cluster alone"
+FOUNDED = "it bootstrapped a single-member cluster"
 EXCLUDED = "was forced to continue without it"
 HOST = "127.0.0.2"  # at 127.0.0.1, a founder does not wait for callers
 
@@ -98,7 +98,7 @@ def test_excluded_members_stop_and_can_be_chosen_instead(quorate, cluster, defin
     cluster.start()
     a.kill()
     a.flags.append(FORCE)
-    assert_stops(a, "the majority is not lost")
+    assert_stops(a, "quorum is not lost")
     cluster.kill()
     a.launch()
     a.wait_for_log(f"{FORCE} is ignored")

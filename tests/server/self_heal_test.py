@@ -25,7 +25,7 @@ def test_an_emptied_member_returns_and_its_old_volume_stops(cluster):
     assert c.get("key") == "value"
     assert cluster.id_of(c) not in (old_id, None)
     assert c.metric('quorate_repairs_total{kind="replaced"}') == 1
-    assert any("has returned without data" in member.log() for member in cluster.members)
+    assert any("returned without data" in member.log() for member in cluster.members)
 
     empty(c)
     old_volume.rename(c.data)
@@ -68,7 +68,7 @@ def test_empty_members_found_no_cluster_and_join_one_that_is_restored(cluster, q
     for member in a, b, c:
         member.launch()
     for member in a, b, c:
-        member.wait_for_log("founds none")
+        member.wait_for_log("doesn't bootstrap one")
     a.stop()
     output_of(quorate, "snapshot", "restore", cluster.folder / "snapshot", "--name=a", f"--data-dir={a.data}",
               f"--initial-advertise-peer-urls={a.peer_url}")

@@ -64,7 +64,7 @@ def test_a_leader_with_a_slow_disk_hands_over_and_all_members_say_why(cluster):
     with slow_disks([leader]):
         until(lambda: leader.put("key", "value") and not leader.is_leader(), "the leader hands over")
         for member in members:
-            member.wait_for_log("a slow leader hands over")
+            member.wait_for_log("slow leader stepped down")
             assert "check the disk of that member" in member.log()
             assert member.metric(series) == 1
         assert cluster.leader() is not leader
@@ -76,7 +76,7 @@ def test_a_leader_that_cannot_commit_fails_its_health_check_and_explains_a_faile
     target = followers[0].status()["header"]["member_id"]
     with hanging_disks(followers), background(*leader.etcdctl_command("put", "key", "value")):
         until(lambda: reason_of_health(leader) == "WRITES ARE NOT COMMITTED", "the leader reports its entries")
-        leader.wait_for_log("entries have waited for their commit")
+        leader.wait_for_log("commits stalled")
         assert leader.page("/livez") == leader.page("/readyz") == "ok"
         assert '"health":"true"' in leader.page("/health?serializable=true")
         _, answer = leader.try_call("maintenance/transfer-leadership", targetID=target)

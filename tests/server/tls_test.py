@@ -707,7 +707,7 @@ def test_bad_input_prevents_the_start(folder, pki):
         check(early.flags(prefix=prefix), early.pem, "is not valid before", "correct the clock")
     check([f"--peer-trusted-ca-file={stranger.pem}"], own.pem, f"no CA in {stranger.pem} has signed it", "add the CA")
     server_only = ca.issue("server-only", usage=x509.oid.ExtendedKeyUsageOID.SERVER_AUTH)
-    check(server_only.flags(prefix="--peer-"), server_only.pem, "lacks the extended key usage clientAuth")
+    check(server_only.flags(prefix="--peer-"), server_only.pem, "is missing the clientAuth extended key usage")
     check([f"--listen-peer-urls=https://127.0.0.1:{free_port()},unix://{folder}/socket"], "use TLS for all addresses")
     old_intermediate = ca.issue("old-intermediate", is_ca=True, days=(-2, -1))
     check(old_intermediate.issue("below").flags(prefix="--peer-"), "its CA 'old-intermediate'", "has expired")

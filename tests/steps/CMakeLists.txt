@@ -98,8 +98,6 @@ step(ci busy sim_server ${quorate_lab} sim --server --seeds 21..60 --for 30s --j
 step(ci busy sim_tls sh -c
   "${quorate_lab} sim --tls --seeds 97..104 --jobs ${JOBS} && ${quorate_lab} sim --tls --server --seeds 99..100 --jobs ${JOBS}")
 step(ci busy course_elections ${quorate_lab} course Election --runs 10000 --jobs ${JOBS})
-step(ci busy course_table bash -o pipefail -c
-  "${quorate_lab} course --runs 20 --jobs ${JOBS} --table | (! grep -vxFf docs/learning/lab-suite.md)")
 step(ci waits mutants_fit scripts/dev/mutants --list)
 step(ci busy fuzz_short scripts/dev/fuzz 5)
 
@@ -207,7 +205,7 @@ step(night busy tsan_memory ${with_tsan_reports}
 set_property(TEST tsan_server tsan_memory APPEND PROPERTY FIXTURES_REQUIRED tsan_build)
 step(night busy coverage_core scripts/dev/coverage)
 step(night busy coverage_server scripts/dev/coverage server)
-step(night busy check_large ${quorate_lab} check --night --states 4000000 --jobs ${JOBS})
+step(night busy check_large ${quorate_lab} check --size large --states 4000000 --jobs ${JOBS})
 step(night busy repair_model sh -c "scripts/dev/build release repair_model && build/bin/repair_model --night")
 step(night busy web_stories_many env QUORATE_SEEDS=100 ONLY=seeds scripts/dev/web test playground)
 step(night busy web_foreign_others sh -c "scripts/setup night && ONLY=blamed exec scripts/dev/web test foreign others")

@@ -95,13 +95,7 @@ function ask(action: Action) {
       html("h2", { id: "question" }, action.title),
       html("p", {}, action.explanation),
       ...(action.fields ?? []),
-      html(
-        "div",
-        {},
-        html("p", { class: "small" }, say("The same in a terminal", "等效的命令")),
-        command,
-        hint,
-      ),
+      html("div", {}, html("p", { class: "small" }, say("Equivalent command", "等效的命令")), command, hint),
       failure,
       html("div", { class: "buttons" }, cancel, confirm),
     ),
@@ -244,7 +238,7 @@ export function disarm() {
 export function moveLeader(id: string) {
   const name = nameOf(id);
   ask({
-    title: say(`Move the leadership to ${name}?`, `把领导权转移给 ${name}？`),
+    title: say(`Transfer leadership to ${name}?`, `把领导权转移给 ${name}？`),
     explanation: say("Writes wait briefly while the leader changes.", "更换领导者期间，写入会短暂等待。"),
     verb: say("Move leadership", "转移领导权"),
     endpoint: members().find(({ member }) => member.ID === overview.leader)?.member.clientURLs?.[0],
@@ -311,7 +305,7 @@ export function promoteMember(id: string) {
   ask({
     title: say(`Promote ${name} to a voter?`, `把 ${name} 提升为投票成员？`),
     explanation: say(
-      "It then counts for the majority. The leader refuses this until the learner has caught up.",
+      "It then counts toward the quorum. The leader rejects this until the learner has caught up.",
       "提升后它会计入多数派。在学习者追上日志之前，领导者会拒绝提升。",
     ),
     verb: say("Promote", "提升"),
@@ -325,12 +319,15 @@ export function promoteMember(id: string) {
 
 export function removeMember(id: string) {
   const name = nameOf(id);
-  const ownConsole = say(" It serves this console, which then ends too.", "本控制台由它提供，也会随之停止。");
+  const ownConsole = say(
+    " It serves this console, which will stop working.",
+    "本控制台由它提供，也会随之停止。",
+  );
   ask({
     title: say(`Remove ${name} from the cluster?`, `把 ${name} 移出集群？`),
     explanation:
       say(
-        "Its process ends, and it can never start again with the same directory.",
+        "Its process exits, and it can never start again with the same directory.",
         "它的进程会退出，并且不能再用原来的目录启动。",
       ) + (id === overview.self ? ownConsole : ""),
     verb: say("Remove", "移除"),

@@ -37,7 +37,7 @@ export function describeError(error: unknown): string {
   const message = (error as Error).message.replace(/^etcdserver: /, "");
   if (error instanceof TypeError || error instanceof DOMException) {
     return say(
-      `${location.host} does not answer. Open the console of another member.`,
+      `${location.host} is not responding. Open the console of another member.`,
       `${location.host} 没有响应。请打开其他成员的控制台。`,
     );
   }

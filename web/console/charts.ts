@@ -123,7 +123,7 @@ export function charts() {
   const explanation = shownMember
     ? say("The member records a sample every ten seconds.", "每个成员每十秒记录一次采样。")
     : say(
-        "The rates are those of all members together. The other charts show the highest value of any member.",
+        "Rates are summed over all members. The other charts show the highest value of any member.",
         "速率是所有成员之和，其他图表显示各成员中的最高值。",
       );
   return html(
@@ -139,7 +139,7 @@ export function charts() {
         option("", say("All members", "所有成员")),
         ...[...samples.keys()].map((id) => option(id, nameOf(id))),
       ),
-      note(cursor > 0 ? say(`The numbers are those of ${time}.`, `数值对应的时间是 ${time}。`) : explanation),
+      note(cursor > 0 ? say(`Values at ${time}.`, `数值对应的时间是 ${time}。`) : explanation),
     ),
     html(
       "div",

@@ -43,13 +43,13 @@ function describeProblem({ kind, member, peer_url: url }: Problem): [string, str
     NO_LEADER: [
       say("There is no leader, so writes fail.", "没有领导者，写入会失败。"),
       say(
-        "If this lasts, check the logs of the voters, and the network between them.",
+        "If this persists, check the voters' logs and the network between them.",
         "如果持续如此，请检查各投票成员的日志，以及它们之间的网络。",
       ),
     ],
     CORRUPT: [
       say(
-        `The alarm CORRUPT blocks all keys: the keys of ${name} differ from the leader's.`,
+        `The CORRUPT alarm blocks all keys: the keys of ${name} differ from the leader's.`,
         `CORRUPT 告警阻止了所有键的读写：${name} 的键与领导者的不一致。`,
       ),
       say(
@@ -59,18 +59,18 @@ function describeProblem({ kind, member, peer_url: url }: Problem): [string, str
     ],
     NOSPACE: [
       say(
-        "The alarm NOSPACE blocks all puts: the store has reached its quota, or its index fills the memory.",
+        "The NOSPACE alarm blocks all puts: the store has reached its quota, or its key index has filled the memory.",
         "NOSPACE 告警阻止了写入：存储已达到配额，或其索引已占满内存。",
       ),
       say(
-        "Delete keys, compact the history, or add disk space or memory. The alarm then ends by itself. With --quota-backend-bytes, you must disarm it.",
+        "Delete keys, compact the history, or add disk space or memory. The alarm then clears automatically. With --quota-backend-bytes, you must disarm it.",
         "请删除一些键并压缩历史，或扩容磁盘或内存，告警随后会自动解除。如果设置了 --quota-backend-bytes，则需要手动解除。",
       ),
     ],
     QUOTA_NEARLY_USED: [
       say("The store uses more than 80\u00a0% of its quota.", "存储已用掉配额的 80% 以上。"),
       say(
-        "Compact the history, enlarge the disks, or raise --quota-backend-bytes if it is set.",
+        "Compact the history, grow the disks, or raise --quota-backend-bytes if it is set.",
         "请压缩历史，扩容磁盘，或调高已设置的 --quota-backend-bytes。",
       ),
     ],
@@ -90,11 +90,11 @@ function describeProblem({ kind, member, peer_url: url }: Problem): [string, str
     ],
     DISK_FULL: [
       say(`The disk of ${name} is full.`, `${name} 的磁盘已满。`),
-      say("Free some space, and the member continues.", "释放一些空间后，它会自动恢复。"),
+      say("Free up space, and the member resumes automatically.", "释放一些空间后，它会自动恢复。"),
     ],
     STOPPED: [
       say(`${name} has stopped its replica.`, `${name} 的副本已停止。`),
-      say("Its log contains the reason and the remedy.", "它的日志中写明了原因和解决办法。"),
+      say("See its log for the reason and the fix.", "它的日志中写明了原因和解决办法。"),
     ],
     STORE_FAULTY: [
       say(
@@ -111,24 +111,24 @@ function describeProblem({ kind, member, peer_url: url }: Problem): [string, str
       say("Keep the other members running.", "请保持其他成员运行。"),
     ],
     DISK_LOW: [
-      say(`The disk of ${name} has little room.`, `${name} 的磁盘空间不足。`),
-      say("Enlarge it, or free some space.", "请扩容磁盘，或释放一些空间。"),
+      say(`The disk of ${name} is low on space.`, `${name} 的磁盘空间不足。`),
+      say("Grow it, or free up space.", "请扩容磁盘，或释放一些空间。"),
     ],
     MEMORY_LOW: [
-      say(`The index of ${name} is outgrowing its memory budget.`, `${name} 的索引即将超出内存预算。`),
+      say(`The key index of ${name} is outgrowing its memory budget.`, `${name} 的索引即将超出内存预算。`),
       say("Compact the history, or add memory.", "请压缩历史，或增加内存。"),
     ],
     CERTIFICATE_EXPIRING: [
       describeExpiry(member, name),
-      say("Renew it, because new connections fail after its expiry.", "请续期，过期后将无法建立新连接。"),
+      say("Renew it; new connections will fail once it expires.", "请续期，过期后将无法建立新连接。"),
     ],
     UNREGISTERED_PEER_URL: [
       say(
-        `${name} was refused, because its peer URL ${url} is not registered.`,
+        `${name} was rejected because its peer URL ${url} is not registered.`,
         `${name} 被拒绝连接，因为它的对等地址 ${url} 没有登记。`,
       ),
       say(
-        `That server may be a copy of ${name}; if so, stop it. If it is the real member, run “quorate ctl member update ${id} --peer-urls ${url}”. With TLS, it needs a certificate for this address. Without a quorum, first restart all members with this flag, and join several values with commas: --accept-peer-url=${id}=${url}`,
+        `That server may be a copy of ${name}; if so, stop it. If it is the real member, run “quorate ctl member update ${id} --peer-urls ${url}”. With TLS, it needs a certificate for this address. Without a quorum, first restart all members with this flag (comma-separated for several members): --accept-peer-url=${id}=${url}`,
         `该服务器可能是 ${name} 的克隆，如果是，请停止它。如果它确实是该成员，请运行“quorate ctl member update ${id} --peer-urls ${url}”。使用 TLS 时，它的证书必须包含这个地址。没有法定人数时，请先用这个参数重启所有成员（多个值用逗号连接）：--accept-peer-url=${id}=${url}`,
       ),
     ],
@@ -262,14 +262,14 @@ function memberSection() {
 
 function describeReason(reason: string | undefined, previous: string): string {
   const texts: Record<string, string> = {
-    STARTED: say("It found no leader after its start.", "它启动后没有发现领导者。"),
+    STARTED: say("It found no leader after starting.", "它启动后没有发现领导者。"),
     DISCONNECTED: say(`The connection to ${previous} was lost.`, `与 ${previous} 的连接中断了。`),
     SILENT: say(`No heartbeats arrived from ${previous}.`, `没有收到 ${previous} 的心跳。`),
-    HANDED_OVER: say(
-      `It took over from ${previous}, which gave up the leadership.`,
-      `${previous} 主动交出了领导权。`,
+    HANDED_OVER: say(`It took over from ${previous}, which stepped down.`, `${previous} 主动交出了领导权。`),
+    MOVED: say(
+      `An operator transferred leadership from ${previous}.`,
+      `运维人员从 ${previous} 转移了领导权。`,
     ),
-    MOVED: say(`An operator moved the leadership from ${previous}.`, `运维人员从 ${previous} 转移了领导权。`),
     NO_QUORUM: say(`No majority answered ${previous}.`, `${previous} 没有得到多数成员的响应。`),
     SLOW: say(
       `The disk, network or CPU of ${previous} was too slow.`,

@@ -86,7 +86,7 @@ async function moveLeader(cluster, page, confirm) {
     assert.equal((await cluster.leader()).name, name);
     await see(page, "h1", `${name} leads term`);
   }
-  await see(page, ".leaders li", /[bc] won term.*An operator moved the leadership from [bc]\./);
+  await see(page, ".leaders li", /[bc] won term.*An operator transferred leadership from [bc]\./);
 }
 
 async function compactAndDefragment(cluster, page, confirm) {
@@ -327,7 +327,7 @@ await test("the charts and `quorate top` show the requests that another member h
     return values.every((value) => value > 0);
   });
   await page.locator(".charts").press("ArrowLeft");
-  await see(page, ".measures", "The numbers are those of");
+  await see(page, ".measures", "Values at");
   await until(async () => {
     const top = await plain.run(QUORATE, "top");
     assert.match(top, /^The cluster is healthy\. [abc] leads term \d+\./);
@@ -372,7 +372,7 @@ await test("the overview explains a crash of the leader, and works without a maj
   const page = await openConsole(plain, "", { member });
   await plain.kill(leader);
   await see(page, ".leaders li", `The connection to ${leader.name} was lost.`);
-  await see(page, ".problems", `${leader.name} does not answer. Check its process`);
+  await see(page, ".problems", `${leader.name} is not responding. Check its process`);
   await checkAccessibility(page);
   await screenshot(page, "console-crash");
   await plain.kill(third);
@@ -384,7 +384,7 @@ await test("the overview explains a crash of the leader, and works without a maj
     /is down: 1 of 3 voters.*Quorum\s+loss.*does not answer.*was lost/s,
   );
   await plain.kill(member);
-  await see(page, ".failures", "does not answer. Open the console of another member.");
+  await see(page, ".failures", "is not responding. Open the console of another member.");
 });
 
 await test("--console=false turns the console off, and the metrics port never serves it", async () => {

@@ -35,7 +35,7 @@ await test("the search finds symptoms, flags and metrics, but no source code", a
     ],
     ["request cluster ID mismatch (got 8f1c want 3a7d)", "server/troubleshooting.html"],
     [
-      "this member stays stopped, because there would be two clusters: member 8f1c at 10.0.0.1:2380",
+      "this member refuses to run because there would be two clusters: member 8f1c at 10.0.0.1:2380",
       "#split-brain",
     ],
     ["forgot root password", "server/permissions.html"],

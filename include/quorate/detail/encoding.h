@@ -374,7 +374,7 @@ class ValueReader {
   void take_variant(T& value, std::index_sequence<I...> /*alternatives*/) {
     const std::uint64_t index = number();
     if (!(take_alternative<I>(value, index) || ...)) {
-      throw DecodingError{"a variant has an alternative that this program does not know", true};
+      throw DecodingError{"a variant has an alternative that this binary does not know", true};
     }
   }
   [[noreturn, gnu::cold]] static void fail_invalid(const char* why) {
@@ -385,8 +385,8 @@ class ValueReader {
     throw DecodingError{
         std::string{type} + (count > known
                                  ? " has " + std::to_string(count) +
-                                       " fields, but this program knows " + std::to_string(known)
-                                 : " has fields of other types than in this program"),
+                                       " fields, but this binary knows " + std::to_string(known)
+                                 : " has fields of different types than in this binary"),
         true};
   }
 

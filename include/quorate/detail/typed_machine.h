@@ -373,9 +373,8 @@ void take_command(std::string_view bytes, Use use, std::size_t max_memory = SIZE
     return ((each++ == position && take(static_cast<Listed*>(nullptr))) || ...);
   }(static_cast<typename Machine::Commands*>(nullptr));
   if (!is_known) {
-    throw DecodingError{"this program does not know command number " +
-                            std::to_string(position + 1) + " of " +
-                            std::string{type_name<Machine>()},
+    throw DecodingError{"this binary does not know command number " + std::to_string(position + 1) +
+                            " of " + std::string{type_name<Machine>()},
                         true};
   }
 }

@@ -430,7 +430,7 @@ TEST_F(StoreMembers, AnOutvotedMemberWithoutRoomForASecondStoreWaitsForAnOperato
   ASSERT_TRUE(until([&] { return shared.stores_rejected > 0; }));
   simenv::SimulatedDisk& disk = machine(follower).disk();
   disk.set_quota(disk.used_bytes() + 50'000);
-  expect_failure(follower, "no room for a new store");
+  expect_failure(follower, "not enough disk space for a new store");
   EXPECT_THAT(files_of(follower, "/store/image"), testing::SizeIs(1));
   disk.set_quota(1U << 30U);
   expect_repair(follower, "differs");
@@ -692,7 +692,7 @@ TEST_F(StoreMembers, AMemberEndsIfItsStoreStaysBlockedAlthoughTheDiskHasRoom) {
   blocked.disk().set_quota(1U << 30U);
   world.run_for(std::chrono::seconds{29});
   ASSERT_EQ(shared.wrong, "");
-  expect_failure(follower, "has had room for 30 s");
+  expect_failure(follower, "has had free space for 30 s");
 }
 
 TEST_F(StoreMembers, LostAnswersToTheInitialCheckDelayAStartByHalfAMinute) {

@@ -123,8 +123,8 @@ TEST_F(SelfHealing, MembersWithDifferentListsFoundNothing) {
   world.run_for(std::chrono::seconds{1});
   configured = 5;
   start({3, 4, 5});
-  expect_waiting(1, "would not found the same cluster");
-  expect_waiting(5, "would not found the same cluster");
+  expect_waiting(1, "would bootstrap a different cluster");
+  expect_waiting(5, "would bootstrap a different cluster");
 }
 
 TEST_F(SelfHealing, AFoundingResumesAfterACrashAtEachOfItsSteps) {

@@ -280,7 +280,7 @@ TEST(SecondCluster, UnderFaultsOnlyTheFounderStops) {
     hosts.start(1);
     hosts.run_with_faults(10s);
     ASSERT_TRUE(hosts.stops(1));
-    EXPECT_THAT(hosts.error(1), HasSubstr("has founded a cluster alone"));
+    EXPECT_THAT(hosts.error(1), HasSubstr("bootstrapped a single-member cluster"));
     EXPECT_TRUE(hosts.writes(2) && hosts.writes(3));
   }
 }
@@ -292,7 +292,7 @@ TEST(SecondCluster, AMemberWithoutAMajorityStopsTheFounderAlthoughItStartsLater)
   hosts.found({1});
   hosts.start(2);
   ASSERT_TRUE(hosts.stops(1));
-  EXPECT_THAT(hosts.error(1), HasSubstr("has founded a cluster alone"));
+  EXPECT_THAT(hosts.error(1), HasSubstr("bootstrapped a single-member cluster"));
   EXPECT_EQ(hosts.error(2), "");
 }
 
@@ -303,7 +303,7 @@ TEST(SecondCluster, AnAddedMemberThatFoundsInsteadOfJoiningNeverServes) {
   hosts.prepare_founding({1});
   hosts.start(1);
   EXPECT_FALSE(hosts.ever_serves(1));
-  EXPECT_THAT(hosts.error(1), HasSubstr("has founded a cluster alone"));
+  EXPECT_THAT(hosts.error(1), HasSubstr("bootstrapped a single-member cluster"));
 }
 
 TEST(SecondCluster, AMistypedMemberAddDoesNotStopAnotherCluster) {
@@ -456,7 +456,7 @@ TEST(SecondCluster, TheFlagIsRefusedUntilTheMajorityIsLost) {
   }
   hosts.start_forced(1);
   ASSERT_TRUE(hosts.stops(1));
-  EXPECT_THAT(hosts.error(1), HasSubstr("members answer at n2:7000, n3:7000"));
+  EXPECT_THAT(hosts.error(1), HasSubstr("members respond at n2:7000, n3:7000"));
   hosts.power_off(1);
   hosts.power_off(3);
   for (const bool has_flag : {true, false}) {

@@ -43,7 +43,7 @@ backup:
 restore:
   # Stops all members, and restores a backup into `storage.directory`. Turn this off to start them.
   enabled: false
-  # The moment to restore: a revision, or a time such as 2026-12-30T18:23:22Z.
+  # The point in time to restore: a revision, or a time such as 2026-12-30T18:23:22Z.
   at: ""
   # The history from `quorate backup list`, if several histories contain the revision.
   history: ""
@@ -64,7 +64,7 @@ tls:
   peerSecretName: ""
 
 auth:
-  # A secret with the password of the user root. With it, every client must log in.
+  # A secret with the root user's password. With it, every client must log in.
   secretName: ""
   secretKey: password
 

@@ -16,7 +16,7 @@ namespace quorate::backup {
 const ctl::CommandSet& backup_command_set() {
   static const ctl::CommandSet kCommands{
       "quorate backup",
-      "records every revision of Quorate or etcd, and restores any moment",
+      "records every revision of Quorate or etcd, and restores any point in time",
       {run_command(), list_command(), changes_command(), deletions_command(), restore_command(),
        undo_command(), verify_command()}};
   return kCommands;
@@ -35,11 +35,9 @@ std::vector<History> read_backup(ctl::Context& context) {
   std::vector<History> histories = value_or_fail(read_folder(context.env().files(), folder));
   if (histories.empty()) {
     throw ctl::CommandError{
-        ctl::kExitError,
-        fmt::format(
-            "{} contains no backup; give the folder of `quorate backup run`, which contains "
-            "folders named history-TIME",
-            folder)};
+        ctl::kExitError, fmt::format("{} contains no backup; pass the directory of `quorate backup "
+                                     "run`, which contains subdirectories named history-TIME",
+                                     folder)};
   }
   return histories;
 }
@@ -75,11 +73,11 @@ Moment moment_in(ctl::Context& context, std::string_view flag) {
 std::vector<std::string> flaws_of(const History& history) {
   std::vector<std::string> flaws;
   if (!history.unreachable.empty()) {
-    flaws.push_back(fmt::format(
-        "a file before {} is missing, so revisions {} to {} cannot be restored; complete the copy "
-        "of the folder if you can",
-        history.unreachable.front().path, history.unreachable.front().first - 1,
-        history.unreachable.back().last));
+    flaws.push_back(
+        fmt::format("a file before {} is missing, so revisions {} to {} cannot be restored; finish "
+                    "copying the directory if you can",
+                    history.unreachable.front().path, history.unreachable.front().first - 1,
+                    history.unreachable.back().last));
   }
   for (const ChangesFile& file : history.changes) {
     if (!file.damage.empty()) {
@@ -110,8 +108,8 @@ void warn_if_behind(const Moment& moment, const Reached& reached) {
 
 std::string warning_of_earlier_start(std::int64_t oldest) {
   return fmt::format(
-      "the deletion may have begun before revision {}, with which the history begins; keys that "
-      "were deleted until then come back only from an older snapshot",
+      "the deletion may have begun before revision {}, with which the history begins; keys deleted "
+      "before then can be restored only from an older snapshot",
       oldest);
 }
 

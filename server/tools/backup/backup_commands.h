@@ -23,13 +23,14 @@ ctl::CtlCommand undo_command();
 ctl::CtlCommand verify_command();
 
 inline constexpr ctl::Flag kFromFlag{"from", 0, ctl::FlagKind::kText, "",
-                                     "The first moment to include"};
-inline constexpr ctl::Flag kToFlag{"to", 0, ctl::FlagKind::kText, "", "The last moment to include"};
+                                     "The first revision or time to include"};
+inline constexpr ctl::Flag kToFlag{"to", 0, ctl::FlagKind::kText, "",
+                                   "The last revision or time to include"};
 inline constexpr ctl::Flag kHistoryFlag{"history", 0, ctl::FlagKind::kText, "",
                                         "Use only the history with this name"};
 inline constexpr std::string_view kMomentHelp =
-    "A moment is a revision (1234), a time with its zone (2026-12-30T18:23:00Z), or a time before\n"
-    "now (10m, 2d).\n";
+    "A point in time is a revision (1234), a timestamp with a time zone (2026-12-30T18:23:00Z),\n"
+    "or a duration before now (10m, 2d).\n";
 // A recorder that keeps up knows each change within this time.
 inline constexpr auto kUsualLag = std::chrono::seconds{2};
 

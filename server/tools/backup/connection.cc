@@ -64,7 +64,7 @@ Result<void> Connection::call_all(const char* path, const std::vector<Exchange>&
     const Exchange exchange = running.at(event.call);
     if (event.kind == client::CallEvent::CallEventKind::kMessage) {
       if (!exchange.response->ParseFromString(event.bytes)) {
-        return invalid(fmt::format("the server's answer to {} cannot be read", path));
+        return invalid(fmt::format("the server's response to {} cannot be read", path));
       }
       continue;
     }
@@ -86,7 +86,7 @@ Error Connection::error_of(const rpc::Status& status) const {
   }
   if (status.code == rpc::Code::kPermissionDenied ||
       status.message == "etcdserver: user name is empty") {
-    return invalid(status.message + "; log in with --user as a user who has the role root");
+    return invalid(status.message + "; log in with --user as a user with the root role");
   }
   const std::string trouble = client_->last_error();
   const bool explains = !trouble.empty() && trouble != status.message;

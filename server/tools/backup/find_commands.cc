@@ -64,7 +64,7 @@ std::string history_as_text(const History& history, const std::string& cluster_i
 }
 
 int run_list(ctl::Context& context) {
-  ctl::check_argument_count(context, 1, 1, "list expects one argument: the folder");
+  ctl::check_argument_count(context, 1, 1, "list expects one argument: the backup directory");
   const auto format = prints_json(context) ? history_as_json : history_as_text;
   std::vector<std::string> parts;
   for (const History& history : read_backup(context)) {
@@ -180,7 +180,8 @@ void visit_folder(ctl::Context& context, const std::string& prefix,
 }
 
 std::string prefix_in(ctl::Context& context) {
-  ctl::check_argument_count(context, 1, 2, "give a folder or a snapshot, and optionally a prefix");
+  ctl::check_argument_count(context, 1, 2,
+                            "pass a backup directory or a snapshot, and optionally a prefix");
   return context.words().size() > 1 ? context.words()[1] : "";
 }
 
@@ -380,7 +381,7 @@ ctl::CtlCommand list_command() {
 
 ctl::CtlCommand changes_command() {
   return {"changes",
-          "<folder or snapshot> [prefix]",
+          "<directory or snapshot> [prefix]",
           "Show the recorded changes",
           {kFromFlag,
            kToFlag,
@@ -392,8 +393,8 @@ ctl::CtlCommand changes_command() {
 
 ctl::CtlCommand deletions_command() {
   return {"deletions",
-          "<folder or snapshot> [prefix]",
-          "Point out mass deletions, and deleted namespaces of Kubernetes",
+          "<directory or snapshot> [prefix]",
+          "Find mass deletions and deleted Kubernetes namespaces",
           {kFromFlag,
            kToFlag,
            kHistoryFlag,

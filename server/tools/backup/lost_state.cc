@@ -44,14 +44,14 @@ class Comparison {
   void report(ctl::Context& context) const {
     if (!elsewhere_.empty()) {
       context.output().write(
-          "Other namespaces still lack these claims and Secrets. Unless they were deleted on "
-          "purpose, run the undo for those namespaces, too:" +
+          "Other namespaces are still missing these claims and Secrets. Unless they were deleted "
+          "on purpose, run the undo for those namespaces, too:" +
           elsewhere_ + "\n");
     }
     if (!others_.missing.empty()) {
       warn(
-          "these claims and Secrets are missing too, and were not in the plan; "
-          "to bring one back, give its key, and an --as-of before its deletion:" +
+          "these claims and Secrets are missing too, and were not in the plan; to restore one, "
+          "give its key, and an --as-of before its deletion:" +
           others_.missing);
     }
     if (!others_.without_volume.empty()) {
@@ -60,8 +60,8 @@ class Comparison {
     std::vector<std::string> errors;
     if (!replaced_.empty()) {
       errors.push_back(
-          "someone has created these objects anew, so they lack their old content; the guide's "
-          "section \"A claim or Secret was created anew\" shows how to get it:" +
+          "these objects were recreated, so they don't have their old content; the guide's section "
+          "\"A claim or Secret was recreated\" shows how to get it:" +
           lines_of(replaced_));
     }
     if (!expected_.missing.empty()) {

@@ -64,10 +64,10 @@ Result<Moment> parse_moment(std::string_view text, Time now) {
   if (const auto age = parse_duration(text); age && *age > Duration{0}) {
     return Moment{.time = std::chrono::floor<Time::duration>(now - *age)};
   }
-  return invalid(fmt::format(
-      "'{}' is neither a revision such as 1234, nor a time with its zone such as {}, nor a time "
-      "before now such as 10m",
-      text, format_time("%Y-%m-%dT%H:%M:%SZ", now)));
+  return invalid(
+      fmt::format("'{}' is not a revision (1234), a timestamp with a time zone ({}) or a duration "
+                  "before now (10m)",
+                  text, format_time("%Y-%m-%dT%H:%M:%SZ", now)));
 }
 
 }  // namespace quorate::backup

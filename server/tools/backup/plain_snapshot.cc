@@ -18,7 +18,8 @@ PlainSnapshot::PlainSnapshot(ctl::Context& context) : path_(context.words()[0]) 
   if (context.arguments().given("history")) {
     throw ctl::CommandError{
         ctl::kExitBadArguments,
-        fmt::format("--history needs the folder of `quorate backup run`, but {} is a file", path_)};
+        fmt::format("--history needs the directory of `quorate backup run`, but {} is a file",
+                    path_)};
   }
   for (const char* flag : {"from", "as-of", "to"}) {
     if (context.arguments().given(flag) && moment_in(context, flag).time) {

@@ -89,8 +89,8 @@ Result<void> Recorder::lock_folder() {
   QUORATE_RETURN_IF_ERROR(env_.files().make_directory(options_.folder));
   auto lock = env_.files().lock(env::join(options_.folder, "lock"));
   if (!lock && lock.error().code == ErrorCode::kInvalid) {
-    return invalid(fmt::format("another recorder writes to {}; stop it, or use another folder",
-                               options_.folder));
+    return invalid(fmt::format(
+        "another recorder is writing to {}; stop it, or use another directory", options_.folder));
   }
   QUORATE_RETURN_IF_ERROR(lock);
   lock_ = std::move(*lock);
@@ -125,7 +125,7 @@ void Recorder::run() {
     }
     if (!followed && !is_stopping_) {
       if (reported_errors_.insert(endpoint + followed.error().message).second) {
-        log_.warn("the backup is interrupted, and will be resumed",
+        log_.warn("backup interrupted; will resume",
                   {{"endpoint", endpoint}, {"error", followed.error().message}});
       }
       ++next;
@@ -429,7 +429,7 @@ Result<void> Recorder::probe(Session& session) {
   // A proxy can keep the watch open while the cluster behind it is replaced.
   if (probe->cluster_id != session.cluster_id || probe->revision < session.changes->revision()) {
     session.is_writable = false;
-    return invalid("another cluster answers at the endpoint");
+    return invalid("another cluster responds at the endpoint");
   }
   if (probe->sent_at + kMaxClockStep < session.changes->written().complete_until) {
     return invalid("the recorder's clock was set back");
@@ -532,7 +532,7 @@ Result<TakenSnapshot> Recorder::end_snapshot(SnapshotJob& job) {
   auto taken = job.take_result();
   status_.is_snapshot_failing = !taken;
   if (!taken) {
-    log_.warn("the snapshot has failed, and will be repeated", {{"error", taken.error().message}});
+    log_.warn("snapshot failed; will retry", {{"error", taken.error().message}});
     next_snapshot_allowed_ = env_.now() + snapshot_retry_pause_;
     return taken;
   }
@@ -621,7 +621,7 @@ Result<void> Recorder::recover_folder() {
   for (const History& history : *histories) {
     for (const ChangesFile& file : history.changes) {
       if (!file.damage.empty()) {
-        log_.warn("the damaged end of an open file is removed",
+        log_.warn("truncated the damaged end of an open file",
                   {{"file", file.path}, {"last-revision", file.last}, {"error", file.damage}});
       }
       if (is_open(file)) {

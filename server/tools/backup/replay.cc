@@ -186,7 +186,7 @@ Result<void> Replay::visit_puts(const Interval& interval, std::vector<kv::Revisi
                                          reached, {visit}, progress_));
   }
   if (next != revisions.end()) {
-    return corrupt("the files of the backup have changed while they were read; repeat the command");
+    return corrupt("the files of the backup have changed while they were read; rerun the command");
   }
   return {};
 }

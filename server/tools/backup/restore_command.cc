@@ -47,7 +47,7 @@ std::string report_of(ctl::Context& context, const History& history, const Repla
     text += fmt::format("It contains all changes that were made before {}.\n", reached);
   }
   if (revision > replay.reached().revision) {
-    text += fmt::format("Its revision is raised to {}, so that clients read everything anew.\n",
+    text += fmt::format("Its revision is raised to {}, so that clients discard their caches.\n",
                         revision);
   }
   return text +
@@ -55,7 +55,8 @@ std::string report_of(ctl::Context& context, const History& history, const Repla
 }
 
 int run_restore(ctl::Context& context) {
-  ctl::check_argument_count(context, 2, 2, "restore expects the folder and the new file");
+  ctl::check_argument_count(context, 2, 2,
+                            "restore expects the backup directory and the output file");
   env::Files& files = context.env().files();
   const std::string& path = context.words()[1];
   if (files.exists(path)) {
@@ -92,8 +93,8 @@ int run_restore(ctl::Context& context) {
 ctl::CtlCommand restore_command() {
   return {"restore",
           "<folder> <file>",
-          "Write the state at a moment as a snapshot",
-          {{"at", 0, ctl::FlagKind::kText, "", "The moment; default: the latest state"},
+          "Write the state at a point in time as a snapshot",
+          {{"at", 0, ctl::FlagKind::kText, "", "The revision or time; default: the latest state"},
            {"keep-revision", 0, ctl::FlagKind::kBool, "false",
             "Do not raise the revision; unsafe for Kubernetes"},
            kHistoryFlag},

@@ -14,8 +14,7 @@ namespace {
 std::string metrics_of(const RecorderStatus& status, Time now) {
   const auto seconds = [](Time time) { return static_cast<double>(milliseconds_of(time)) / 1000; };
   PrometheusWriter page;
-  page.gauge("quorate_backup_lag_seconds",
-             "The age of the last moment until which the folder is known to be complete.",
+  page.gauge("quorate_backup_lag_seconds", "Time since the backup was last known to be complete.",
              static_cast<double>((now - status.complete_until.load()).count()) / 1000);
   page.gauge("quorate_backup_revision", "The last recorded revision.", status.revision.load());
   page.gauge("quorate_backup_snapshot_timestamp_seconds", "The time of the last snapshot.",
@@ -57,7 +56,7 @@ std::unique_ptr<http::Server> serve_metrics(ctl::Context& context, const rpc::Ro
 }
 
 int run_recorder(ctl::Context& context) {
-  ctl::check_argument_count(context, 1, 1, "run expects one argument: the folder");
+  ctl::check_argument_count(context, 1, 1, "run expects one argument: the backup directory");
   const ctl::EventWaiter signals;  // precedes all other threads
   // This call reports wrong flags now, instead of at the first connection to each endpoint.
   context.make_client(context.endpoints());
@@ -88,14 +87,15 @@ ctl::CtlCommand run_command() {
       "run",
       "<folder>",
       "Save a snapshot, and then record every revision",
-      {{"retention", 0, FlagKind::kDuration, "168h", "Keep every moment of this time restorable"},
+      {{"retention", 0, FlagKind::kDuration, "168h",
+        "Keep every revision of this period restorable"},
        {"snapshot-interval", 0, FlagKind::kDuration, "24h", "Take a snapshot at least this often"},
        {"file-interval", 0, FlagKind::kDuration, "1m",
         "Finish a file this long after its first change"},
        {"listen-metrics", 0, FlagKind::kText, "", "Serve /metrics at this host:port"}},
       run_recorder,
       "The command runs until it is stopped, and continues after every failure. Give all members\n"
-      "in --endpoints. With logins, the user needs the role root.\n"};
+      "in --endpoints. With authentication, the user needs the root role.\n"};
 }
 
 }  // namespace quorate::backup

@@ -23,8 +23,8 @@ Result<void> check_room(env::Files& files, const std::string& folder, std::uint6
   QUORATE_RETURN_IF_ERROR(room);
   if (*room < bytes) {
     return Error{ErrorCode::kExhausted,
-                 fmt::format("the disk is full: the snapshot has {}, but {} has room for {}; "
-                             "enlarge the disk, or shorten --retention",
+                 fmt::format("the disk is full: the snapshot has {}, but {} has space for {}; grow "
+                             "the disk, or shorten --retention",
                              ctl::human_bytes(bytes), folder, ctl::human_bytes(*room))};
   }
   return {};

@@ -61,7 +61,7 @@ class KeyWriter {
     // The transaction is larger than the original put, so it can exceed the cluster's limit. This
     // must not keep the other keys from coming back.
     if (!response && response.error().message.find(" large") != std::string::npos) {
-      warn(fmt::format("{} is not back: {}", key_at(0), response.error().message));
+      warn(fmt::format("{} was not restored: {}", key_at(0), response.error().message));
       too_large_ += request.success_size();
       return {};
     }
@@ -213,16 +213,16 @@ void carry_out(ctl::Context& context, Connection& connection, const Replay& stat
   if (const auto written = write_keys(plan, writer); !written) {
     throw ctl::CommandError{
         ctl::kExitError,
-        fmt::format("{}; some keys may be back, and the same command brings back the others",
+        fmt::format("{}; some keys may have been restored; rerun the command to restore the others",
                     written.error().message)};
   }
   if (writer.too_large() > 0) {
-    throw ctl::CommandError{
-        ctl::kExitError, fmt::format("{} keys are back, but {} are too large; raise "
-                                     "--max-request-bytes of the members, and repeat the command",
-                                     writer.written(), writer.too_large())};
+    throw ctl::CommandError{ctl::kExitError,
+                            fmt::format("{} keys were restored, but {} are too large; raise "
+                                        "--max-request-bytes of the members and rerun the command",
+                                        writer.written(), writer.too_large())};
   }
-  context.output().write(fmt::format("Keys brought back: {}\n", writer.written()));
+  context.output().write(fmt::format("Keys restored: {}\n", writer.written()));
   let_controllers_act(context, plan);
   report_lost_state(context, connection, plan, writer.overtaken());
 }
@@ -230,9 +230,9 @@ void carry_out(ctl::Context& context, Connection& connection, const Replay& stat
 void undo_from_folder(ctl::Context& context) {
   const std::vector<History> histories = selected_histories(context, read_backup(context));
   if (!context.arguments().given("as-of")) {
-    throw ctl::CommandError{
-        ctl::kExitBadArguments,
-        "undo needs --as-of with a moment before the mistake; `quorate backup deletions` finds it"};
+    throw ctl::CommandError{ctl::kExitBadArguments,
+                            "undo needs --as-of with a revision or time before the mistake; "
+                            "`quorate backup deletions` finds it"};
   }
   const Moment as_of = moment_in(context, "as-of");
   const Moment to = moment_in(context, "to");
@@ -326,10 +326,10 @@ void undo_from_snapshot(ctl::Context& context) {
   }
   std::vector<std::string> warnings;
   if (may_be_of_another_cluster(connection, cluster, state)) {
-    warnings.push_back(fmt::format(
-        "{} may be a snapshot of another cluster, because its oldest keys are not those of this "
-        "one; check the file and --endpoints",
-        path));
+    warnings.push_back(
+        fmt::format("{} may be a snapshot of another cluster, because its oldest keys differ from "
+                    "this cluster's; check the file and --endpoints",
+                    path));
   }
   Interval history;
   history.first_revision = snapshot.first_revision();
@@ -340,7 +340,7 @@ int run_undo(ctl::Context& context) {
   const bool has_namespace = !context.arguments().text("namespace").empty();
   const bool is_cluster_scoped = context.arguments().on("cluster-scoped");
   ctl::check_argument_count(context, has_namespace || is_cluster_scoped ? 1 : 2, SIZE_MAX,
-                            "undo expects a folder or a snapshot, and then --namespace, "
+                            "undo expects a backup directory or a snapshot, and then --namespace, "
                             "--cluster-scoped or a prefix ('' for all keys)");
   if (has_namespace && is_cluster_scoped) {
     throw ctl::CommandError{ctl::kExitBadArguments,
@@ -362,23 +362,23 @@ int run_undo(ctl::Context& context) {
 
 ctl::CtlCommand undo_command() {
   using ctl::FlagKind;
-  return {"undo",
-          "<folder or snapshot> [prefix...]",
-          "Restore deleted keys in a running cluster (experimental for Kubernetes)",
-          {{"namespace", 'n', FlagKind::kText, "",
-            "Only this namespace of Kubernetes, with its objects"},
-           {"cluster-scoped", 0, FlagKind::kBool, "false",
-            "Only the objects of Kubernetes outside of namespaces"},
-           {"as-of", 0, FlagKind::kText, "", "The moment whose keys and values come back"},
-           {"to", 0, FlagKind::kText, "", "Only the keys that were deleted until this moment"},
-           kHistoryFlag,
-           {"with-leases", 0, FlagKind::kBool, "false",
-            "Include keys that had a lease, and grant it again"},
-           {"ignore-pending-deletions", 0, FlagKind::kBool, "false",
-            "Continue even if Kubernetes objects are still waiting for a finalizer"},
-           {"yes", 0, FlagKind::kBool, "false", "Do not ask for a confirmation"}},
-          run_undo,
-          kMomentHelp};
+  return {
+      "undo",
+      "<directory or snapshot> [prefix...]",
+      "Restore deleted keys in a running cluster (experimental for Kubernetes)",
+      {{"namespace", 'n', FlagKind::kText, "", "Only this Kubernetes namespace and its objects"},
+       {"cluster-scoped", 0, FlagKind::kBool, "false", "Only cluster-scoped Kubernetes objects"},
+       {"as-of", 0, FlagKind::kText, "",
+        "The revision or time from which to restore keys and values"},
+       {"to", 0, FlagKind::kText, "", "Only keys deleted up to this revision or time"},
+       kHistoryFlag,
+       {"with-leases", 0, FlagKind::kBool, "false",
+        "Include keys that had a lease, and grant it again"},
+       {"ignore-pending-deletions", 0, FlagKind::kBool, "false",
+        "Continue even if Kubernetes objects are still waiting for a finalizer"},
+       {"yes", 0, FlagKind::kBool, "false", "Do not ask for a confirmation"}},
+      run_undo,
+      kMomentHelp};
 }
 
 }  // namespace quorate::backup

@@ -256,7 +256,7 @@ void UndoPlan::complete(env::Files& files, const Interval& interval, Connection&
   if (!mistake_) {
     warnings_.emplace_back(
         "the history ends before the deletion, so the last changes of these keys may be missing, "
-        "and keys that were deleted on purpose come back as well");
+        "and keys that were deleted on purpose are restored as well");
   } else if (mistake_->may_be_several()) {
     warnings_.push_back(fmt::format(
         "the revisions {} to {} have no times, so they may include earlier deletions that were "
@@ -350,7 +350,7 @@ void UndoPlan::check_parents(Connection& connection) {
     }
     if (!pair && of_keys.contains(key) && !keys_.contains(key)) {
       warnings_.push_back(fmt::format(
-          "the plan has objects of the {}, which no longer exists; bring it back first", parent));
+          "the plan has objects of the {}, which no longer exists; restore it first", parent));
     }
   }
 }
@@ -413,16 +413,15 @@ void UndoPlan::find_replaced(Connection& connection, const Keys& created_again) 
       left_out_[key] = "someone has created another object in its place";
       replaced_.push_back(key);
     } else if (identity == kubernetes::Identity::kUnknown) {
-      warnings_.push_back(fmt::format(
-          "{} exists again, and is encrypted; an earlier undo may have written it, or else it "
-          "lacks its old content",
-          printable(key)));
+      warnings_.push_back(
+          fmt::format("{} exists again, and is encrypted; an earlier undo may have written it, or "
+                      "else it doesn't have its old content",
+                      printable(key)));
     }
   }
   if (!replaced_.empty()) {
     warnings_.push_back(
-        "someone has created these claims or Secrets anew, so their old content "
-        "does not come back:" +
+        "these claims or Secrets were recreated, so their old content is not restored:" +
         lines_of(replaced_));
   }
 }
@@ -481,8 +480,8 @@ void UndoPlan::leave_out_unknown_versions(Connection& connection) {
         const std::string version = kubernetes::version_of(value_of(planned));
         if (!version.empty() && std::ranges::count(*versions_of(parent_key), version) == 0) {
           missing.insert(
-              fmt::format("the {} lacks the version {}", parent->describe(), printable(version)));
-          return fmt::format("its definition lacks the version {}", printable(version));
+              fmt::format("the {} is missing version {}", parent->describe(), printable(version)));
+          return fmt::format("its definition is missing version {}", printable(version));
         }
       }
     }
@@ -491,7 +490,7 @@ void UndoPlan::leave_out_unknown_versions(Connection& connection) {
   for (const std::string& each : missing) {
     warnings_.push_back(each +
                         ", so objects of this version are left out; add the version to the "
-                        "definition, and repeat the command");
+                        "definition and rerun the command");
   }
 }
 
@@ -535,10 +534,10 @@ void UndoPlan::leave_out_unless_named() {
     return reason;
   });
   if (!example.empty()) {
-    warnings_.push_back(fmt::format(
-        "the plan leaves out objects that could do harm, such as {}; to bring one back, repeat the "
-        "command with its key, or with a prefix that includes its kind",
-        printable(example)));
+    warnings_.push_back(
+        fmt::format("the plan leaves out objects that could do harm, such as {}; to restore one, "
+                    "rerun the command with its key, or with a prefix that includes its kind",
+                    printable(example)));
   }
 }
 
@@ -683,7 +682,7 @@ std::string UndoPlan::describe() const {
   }
   std::string text = describe_keys(/*later=*/false);
   if (later > 0) {
-    text += "These keys were deleted after the mistake, and come back as well:\n" +
+    text += "These keys were deleted after the mistake and are restored as well:\n" +
             describe_keys(/*later=*/true);
   }
   for (const auto& [key, reason] : left_out_) {
@@ -691,12 +690,13 @@ std::string UndoPlan::describe() const {
   }
   const std::string by_namespace = largest_folders(count_by_namespace(), SIZE_MAX);
   return fmt::format(
-      "{}Keys to bring back, as of revision {}: {}\n{}{}{}{}{}{}{}", text,
-      state_.reached().revision, keys_.size(), largest_folders(folders, kShownFolders),
+      "{}Keys to restore, as of revision {}: {}\n"
+      "{}{}{}{}{}{}{}",
+      text, state_.reached().revision, keys_.size(), largest_folders(folders, kShownFolders),
       by_namespace.empty() ? "" : "By namespace:\n" + by_namespace,
       summary_line("Keys that were deleted after the mistake, perhaps on purpose", later),
       summary_line("Keys that were changed later, and get their older value", changed),
-      summary_line("Keys that were created later, and are not brought back", created_later_.size()),
+      summary_line("Keys that were created later, and are not restored", created_later_.size()),
       summary_line("Keys that exist, and stay unchanged", existing_),
       summary_line("Keys that had a lease, and need --with-leases", leased_));
 }

@@ -16,8 +16,7 @@ namespace {
 Error difference(std::string_view other, std::int64_t revision, std::string_view key) {
   return corrupt(
       fmt::format("the replayed changes and {} differ at revision {}, in the key {}; keep this "
-                  "folder, and start "
-                  "`quorate backup run` with a new one",
+                  "directory and start `quorate backup run` with a new one",
                   other, revision, printable(key)));
 }
 
@@ -122,8 +121,8 @@ Replay check_files(ctl::Context& context, const std::vector<History>& histories)
 Result<void> check_cluster(Connection& connection, const Probe& cluster, const Replay& replay) {
   if (cluster.cluster_id != replay.cluster_id()) {
     return invalid(
-        fmt::format("the backup is of cluster {:x}, but cluster {:x} answers; check "
-                    "--endpoints, and that `quorate backup run` is running",
+        fmt::format("the backup is of cluster {:x}, but cluster {:x} responds; check --endpoints, "
+                    "and that `quorate backup run` is running",
                     replay.cluster_id(), cluster.cluster_id));
   }
   if (cluster.revision < replay.reached().revision) {
@@ -135,8 +134,8 @@ Result<void> check_cluster(Connection& connection, const Probe& cluster, const R
   auto compared = compare_with_cluster(connection, replay);
   if (!compared && compared.error().code == ErrorCode::kNotFound) {
     return invalid(
-        fmt::format("the cluster has compacted revision {}, with which the backup ends; "
-                    "check that `quorate backup run` is running, and repeat the command",
+        fmt::format("the cluster has compacted revision {}, with which the backup ends; check that "
+                    "`quorate backup run` is running and rerun the command",
                     replay.reached().revision));
   }
   return compared;
@@ -166,7 +165,7 @@ Result<void> check_recorder(ctl::Context& context, std::int64_t revision) {
 }
 
 int run_verify(ctl::Context& context) {
-  ctl::check_argument_count(context, 1, 1, "verify expects one argument: the folder");
+  ctl::check_argument_count(context, 1, 1, "verify expects one argument: the backup directory");
   const std::vector<History> histories = read_backup(context);
   Replay replay = check_files(context, histories);
 
@@ -189,7 +188,7 @@ int run_verify(ctl::Context& context) {
   if (!cluster && cluster.error().code == ErrorCode::kIo &&
       !context.arguments().given("endpoints")) {
     context.output().write(fmt::format(
-        "No cluster answers at {}, so only the files were checked. Give --endpoints to compare.\n",
+        "No cluster responds at {}, so only the files were checked. Give --endpoints to compare.\n",
         context.endpoints()[0]));
     return 0;
   }
@@ -210,8 +209,8 @@ ctl::CtlCommand verify_command() {
           "Check all files, and compare the latest state with the cluster",
           {},
           run_verify,
-          "If a cluster answers, the backup must also follow it within --command-timeout.\n"
-          "The command unpacks snapshots in $TMPDIR, which needs room for two of them.\n"};
+          "If a cluster responds, the backup must also catch up with it within --command-timeout.\n"
+          "The command unpacks snapshots in $TMPDIR, which needs space for two of them.\n"};
 }
 
 }  // namespace quorate::backup

@@ -204,7 +204,7 @@ rpc::Status Context::try_call(client::ClusterClient& client, const char* path,
   }
   if (status.ok() && !answer.ParseFromString(bytes)) {
     return {rpc::Code::kInternal,
-            fmt::format("the server's answer to {} cannot be read", call.path)};
+            fmt::format("the server's response to {} cannot be read", call.path)};
   }
   return status;
 }

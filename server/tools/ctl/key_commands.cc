@@ -27,7 +27,7 @@ pb::RangeResponse read_streamed(Context& context, const pb::RangeRequest& reques
       return std::move(*merged.mutable_range_response());
     }
     if (!merged.MergeFromString(event.bytes)) {
-      throw CommandError{kExitError, "the server's answer to RangeStream cannot be read"};
+      throw CommandError{kExitError, "the server's response to RangeStream cannot be read"};
     }
   }
 }

@@ -212,7 +212,7 @@ std::vector<std::string> selected_endpoints(Context& context) {
 
 std::vector<CtlCommand> member_commands() {
   const Flag peer_urls{"peer-urls", 0, FlagKind::kText, "",
-                       "The member's peer URLs, separated by commas"};
+                       "The member's peer URLs, comma-separated"};
   return {{"member list",
            "",
            "List the members",

@@ -97,7 +97,7 @@ std::string expiry_text(const OverviewResponse& overview, std::uint64_t id) {
     }
   }
   return fmt::format(
-      "The {} {} of {} {}. Renew it, because new connections fail after its expiry.",
+      "The {} {} of {} {}. Renew it; new connections will fail once it expires.",
       printable(expiring.port()), expiring.is_ca() ? "CA" : "certificate",
       member_name(overview, id),
       expiring.remaining() < 0 ? "has expired" : "expires in " + format_age(expiring.remaining()));
@@ -111,32 +111,32 @@ std::string problem_text(const OverviewResponse& overview, const Problem& proble
       return "There is no quorum, so reads and writes fail. Start or reconnect the missing voters. "
              "If their data is lost, follow \"Quorum loss\" in the troubleshooting guide.";
     case Problem::NO_LEADER:
-      return "There is no leader, so writes fail. If this lasts, check the logs of the voters, and "
-             "the network between them.";
+      return "There is no leader, so writes fail. If this persists, check the voters' logs and the "
+             "network between them.";
     case Problem::CORRUPT:
       return fmt::format(
-          "The alarm CORRUPT blocks all keys: the keys of {} differ from the leader's. Compare "
+          "The CORRUPT alarm blocks all keys: the keys of {} differ from the leader's. Compare "
           "them with `quorate ctl endpoint hashkv --cluster`, replace the wrong member, and run "
           "`quorate ctl alarm disarm`.",
           member);
     case Problem::NOSPACE:
-      return "The alarm NOSPACE blocks all puts: the store has reached its quota. Delete keys, "
-             "and run `quorate ctl compaction`, or enlarge the disks. With "
-             "--quota-backend-bytes, also run `quorate ctl alarm disarm`.";
+      return "The NOSPACE alarm blocks all puts: the store has reached its quota. Delete keys, and "
+             "run `quorate ctl compaction`, or grow the disks. With --quota-backend-bytes, also "
+             "run `quorate ctl alarm disarm`.";
     case Problem::QUOTA_NEARLY_USED:
       return "The store uses more than 80 % of its quota. `quorate ctl usage` shows the largest "
-             "prefixes. Run `quorate ctl compaction`, enlarge the disks, or raise "
+             "prefixes. Run `quorate ctl compaction`, grow the disks, or raise "
              "--quota-backend-bytes if it is set.";
     case Problem::NOT_STARTED:
       return fmt::format("{} was added, but has not started. Start it{}.", member,
                          is_down(overview) ? "" : ", or remove it");
     case Problem::UNREACHABLE:
-      return fmt::format("{} does not answer. Check its process and its network.", member);
+      return fmt::format("{} is not responding. Check its process and its network.", member);
     case Problem::DISK_FULL:
-      return fmt::format("The disk of {} is full. Free some space, and the member continues.",
-                         member);
+      return fmt::format(
+          "The disk of {} is full. Free up space, and the member resumes automatically.", member);
     case Problem::STOPPED:
-      return fmt::format("{} has stopped its replica. Its log contains the reason and the remedy.",
+      return fmt::format("{} has stopped its replica. See its log for the reason and the fix.",
                          member);
     case Problem::STORE_FAULTY:
       return fmt::format(
@@ -146,19 +146,20 @@ std::string problem_text(const OverviewResponse& overview, const Problem& proble
     case Problem::STORE_UNDER_REPAIR:
       return fmt::format("{} is fetching a new store. Keep the other members running.", member);
     case Problem::DISK_LOW:
-      return fmt::format("The disk of {} has little room. Enlarge it, or free some space.", member);
+      return fmt::format("The disk of {} is low on space. Grow it, or free up space.", member);
     case Problem::MEMORY_LOW:
       return fmt::format(
-          "The index of {} is outgrowing its memory budget. Compact the history, or add memory.",
+          "The key index of {} is outgrowing its memory budget. Compact the history, or add "
+          "memory.",
           member);
     case Problem::CERTIFICATE_EXPIRING:
       return expiry_text(overview, problem.member());
     case Problem::UNREGISTERED_PEER_URL:
       return fmt::format(
-          "{0} was refused, because its peer URL {1} is not registered. That server may be a copy "
+          "{0} was rejected because its peer URL {1} is not registered. That server may be a copy "
           "of {0}; if so, stop it. If it is the real member, run `quorate ctl member update {2:x} "
           "--peer-urls {1}`. With TLS, it needs a certificate for this address. Without a quorum, "
-          "first restart all members with this flag, and join several values with commas: "
+          "first restart all members with this flag (comma-separated for several members): "
           "--accept-peer-url={2:x}={1}",
           member, printable(problem.peer_url()), problem.member());
     default:
@@ -169,15 +170,15 @@ std::string problem_text(const OverviewResponse& overview, const Problem& proble
 std::string reason_text(LeaderChange::Reason reason, const std::string& previous) {
   switch (reason) {
     case LeaderChange::STARTED:
-      return "It found no leader after its start.";
+      return "It found no leader after starting.";
     case LeaderChange::DISCONNECTED:
       return fmt::format("The connection to {} was lost.", previous);
     case LeaderChange::SILENT:
       return fmt::format("No heartbeats arrived from {}.", previous);
     case LeaderChange::HANDED_OVER:
-      return fmt::format("It took over from {}, which gave up the leadership.", previous);
+      return fmt::format("It took over from {}, which stepped down.", previous);
     case LeaderChange::MOVED:
-      return fmt::format("An operator moved the leadership from {}.", previous);
+      return fmt::format("An operator transferred leadership from {}.", previous);
     case LeaderChange::NO_QUORUM:
       return fmt::format("No majority answered {}.", previous);
     case LeaderChange::SLOW:
@@ -508,8 +509,8 @@ int run_top(Context& context) {
 std::vector<CtlCommand> top_commands() {
   return {{"top",
            "",
-           "Show the members, the health and the load of a Quorate cluster",
-           {{"once", 0, FlagKind::kBool, "false", "Print the overview once, and end"}},
+           "Show a Quorate cluster's members, health and load",
+           {{"once", 0, FlagKind::kBool, "false", "Print the overview once and exit"}},
            run_top,
            "`quorate top` is the same command. It refreshes the screen every two seconds. If the\n"
            "output is not a terminal, it prints the overview once. Use --endpoints to select the\n"

@@ -219,13 +219,10 @@ std::vector<CtlCommand> txn_commands() {
            {{"interactive", 'i', FlagKind::kBool, "false", "Prompt for each part"}},
            run_txn,
            "Reads three parts from standard input, each followed by an empty line: comparisons,\n"
-           "requests for the case that all of them are true, and requests for the other case.\n\n"
-           "  mod(\"key\") > \"0\"        mod, create, version, value or lease; =, !=, < or >\n"
-           "\n"
-           "  put key \"new value\"     put, get or del, with their flags\n"
-           "\n"
-           "  get key\n"
-           "\n"}};
+           "requests to run if all of them are true, and requests to run otherwise.\n\n"
+           "  mod(\"key\") > \"0\"        mod, create, version, value or lease; =, !=, < or >\n\n"
+           "  put key \"new value\"     put, get or del, with their flags\n\n"
+           "  get key\n\n"}};
 }
 
 }  // namespace quorate::ctl

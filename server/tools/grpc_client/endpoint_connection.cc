@@ -26,7 +26,7 @@ EndpointConnection::EndpointConnection(env::Actor& actor, env::TimerWheel& wheel
       stream_(options.layer.connect(actor.connect(to), to)),
       received_at_(owner.now()),
       dial_alarm_([this](Instant) {
-        close(fmt::format("{}: the server did not answer within the dial timeout", peer_));
+        close(fmt::format("{}: the server did not respond within the dial timeout", peer_));
       }),
       alive_alarm_([this](Instant) { check_alive(); }) {
   stream_->listen(*this);
@@ -84,7 +84,7 @@ void EndpointConnection::flush() {
 void EndpointConnection::check_alive() {
   const Instant now = owner_.now();
   if (ping_sent_) {
-    close(fmt::format("{}: the server does not answer pings", peer_));
+    close(fmt::format("{}: the server does not respond to pings", peer_));
     return;
   }
   Instant next = received_at_ + options_.keepalive_time;

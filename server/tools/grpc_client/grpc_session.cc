@@ -80,7 +80,7 @@ CallEnd end_of(const http::Headers& fields, std::uint32_t error) {
   if (const auto status = fields.get(":status"); !status.empty() && status != "200") {
     return {
         {code_of_http(status),
-         fmt::format("the server does not support gRPC: it answered with HTTP status {}", status)},
+         fmt::format("the server does not support gRPC: it responded with HTTP status {}", status)},
         false,
         true};
   }

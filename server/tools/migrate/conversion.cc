@@ -43,8 +43,10 @@ Result<void> compare(const migrationpb::Plan& plan, const Result<server::Content
   QUORATE_RETURN_IF_ERROR(text);
   if (*text != plan.content()) {
     return corrupt(
-        fmt::format("the source has\n{}but the converted data has\n{}Check the disk and the memory "
-                    "of this host, and repeat the command or run `quorate migrate undo`",
+        fmt::format("the source has\n"
+                    "{}but the converted data has\n"
+                    "{}Check the disk and the memory of this host and rerun the command or run "
+                    "`quorate migrate undo`",
                     plan.content(), *text));
   }
   return {};
@@ -103,8 +105,9 @@ Result<Configuration> raft_configuration_of(const migrationpb::Plan& plan) {
       addresses.push_back(url->at);
     }
     if (addresses.empty()) {
-      return invalid(fmt::format(
-          "'{}' has no peer URL; undo the move, and run `etcdctl member update`", member.name()));
+      return invalid(
+          fmt::format("'{}' has no peer URL; undo the migration, and run `etcdctl member update`",
+                      member.name()));
     }
     locations.set(server::location_of(NodeId{member.id()}, std::move(addresses)));
     auto& ids = member.is_learner() ? configuration.learners : configuration.voters;
@@ -191,7 +194,7 @@ Result<ExportedData> read_exported(const SourceFile& exported) {
   }
   return invalid(
       fmt::format("{} is cut short, or is not from `quorate migrate export`; copy the exported "
-                  "file again. A backup is not enough, because it lacks the later writes",
+                  "file again. A backup is not enough, because it is missing the later writes",
                   exported.path));
 }
 

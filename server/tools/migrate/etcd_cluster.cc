@@ -55,7 +55,8 @@ Result<migrationpb::EtcdSnapshot> read_raft_snapshot(env::Files& files, const Me
   migrationpb::EtcdSnapshotFile file;
   if (!file.ParseFromString(*bytes) || file.crc() != server::crc32c(0, file.snapshot()) ||
       !snapshot.ParseFromString(file.snapshot())) {
-    return corrupt(path + " is corrupt; remove this member from the cluster, and move the others");
+    return corrupt(path +
+                   " is corrupt; remove this member from the cluster and migrate the others");
   }
   return snapshot;
 }

@@ -166,8 +166,9 @@ Result<EtcdLog> read_etcd_log(env::Files& files, const std::string& directory) {
     const auto file = env::read_all(files, path, kMaxLogFileBytes);
     QUORATE_RETURN_IF_ERROR(file);
     if (auto added = parser.add_file(*file, !was_closed && &each == &names->back()); !added) {
-      return corrupt(fmt::format("{}: {}; remove this member from the cluster, and move the others",
-                                 path, added.error().message));
+      return corrupt(
+          fmt::format("{}: {}; remove this member from the cluster and migrate the others", path,
+                      added.error().message));
     }
   }
   EtcdLog log = parser.finish();

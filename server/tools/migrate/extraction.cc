@@ -37,8 +37,7 @@ Result<void> check_member(env::Files& files, const MemberPaths& paths) {
     if (files.exists(env::join(paths.quorate_node(), server::marker::kStoreRepair))) {
       return invalid(fmt::format(
           "the member in {0} has set its store aside, and has not replaced it yet; use another "
-          "member, or give the folder of the old store instead: {1}.damaged or "
-          "{1}.quarantined-DATE",
+          "member, or pass the old store's directory instead: {1}.damaged or {1}.quarantined-DATE",
           paths.data_dir, paths.quorate_store()));
     }
     return {};
@@ -71,7 +70,7 @@ Result<void> check_target(env::Files& files, const MemberPaths& paths, const std
   for (const std::string& folder : {paths.data_dir, paths.wal_dir}) {
     if (is_inside(env::parent_of(file), folder)) {
       return invalid(fmt::format(
-          "{} is inside of {}, which must stay unchanged; give a file in another folder", file,
+          "{} is inside of {}, which must stay unchanged; choose a file in another directory", file,
           folder));
     }
   }
@@ -204,7 +203,7 @@ Result<Extracted> extract_snapshot(env::Files& files, const MemberPaths& paths,
   if (!extracted && extracted.error().code == ErrorCode::kExhausted) {
     return Error{
         ErrorCode::kExhausted,
-        fmt::format("the disk is full; make room in {}, or give a file on another disk ({})",
+        fmt::format("the disk is full; free up space in {}, or choose a file on another disk ({})",
                     env::parent_of(file), extracted.error().message)};
   }
   return extracted;

@@ -34,8 +34,8 @@ Error unfinished(const Journal& journal, const std::string& data_dir) {
     next = "quorate serve";
   }
   return invalid(
-      fmt::format("the move of {0} to {1} is unfinished; continue it with `{2}`, or cancel it with "
-                  "`quorate migrate undo --data-dir {0}`",
+      fmt::format("the migration of {0} to {1} is unfinished; continue it with `{2}`, or cancel it "
+                  "with `quorate migrate undo --data-dir {0}`",
                   data_dir, name_of(other_program(journal.from())), next));
 }
 
@@ -158,8 +158,8 @@ Result<ExportedData> export_quorate(env::Files& files, Directory& directory,
   QUORATE_RETURN_IF_ERROR(store);
   if ((*store)->settings().is_active(kv::AlarmKind::kCorrupt)) {
     return invalid(
-        "the CORRUPT alarm is active, so this member may have wrong data; undo the move, replace "
-        "the corrupt member, and run `etcdctl alarm disarm`");
+        "the CORRUPT alarm is active, so this member may have wrong data; undo the migration, "
+        "replace the corrupt member, and run `etcdctl alarm disarm`");
   }
   const std::vector<migrationpb::Member> members = member->members(**store);
   QUORATE_RETURN_IF_ERROR(check_source(states.own, states.all, members));
@@ -392,8 +392,8 @@ Result<Transfer> convert(env::Env& env, const std::string& data_dir, const Sourc
   const auto& states = data->plan.states();
   if (states.empty() || !decode_state(states[0], journal.old_cluster())) {
     return invalid(
-        fmt::format("{} is from another cluster or an earlier move; copy the file that `quorate "
-                    "migrate export` has just written",
+        fmt::format("{} is from another cluster or an earlier migration; copy the file that "
+                    "`quorate migrate export` has just written",
                     exported.path));
   }
   QUORATE_RETURN_IF_ERROR(decode_states(journal, {states.begin(), states.end()}));
@@ -428,14 +428,14 @@ Result<Program> undo(env::Files& files, const std::string& data_dir) {
     QUORATE_RETURN_IF_ERROR(is_fresh);
     if (!*is_fresh) {
       return invalid(fmt::format(
-          "{} has already run with {}, and the old files lack its writes; to return to {} with all "
-          "writes, begin with `{}` on each host",
+          "{} has already run with {}, and the old files don't have its writes; to return to {} "
+          "with all writes, begin with `{}` on each host",
           name_of(to), data_dir, name_of(from), prepare_command(to, directory->live())));
     }
   }
   if (!directory->is_in(Journal::MOVING_OLD) && !has_data_of(from, files, directory->old())) {
     return invalid(
-        fmt::format("the old files are no longer in {}; put them back, or complete the move",
+        fmt::format("the old files are no longer in {}; put them back, or complete the migration",
                     directory->old().data_dir));
   }
   QUORATE_RETURN_IF_ERROR(directory->move_back());
@@ -445,7 +445,7 @@ Result<Program> undo(env::Files& files, const std::string& data_dir) {
 Result<void> make_servable(env::Env& env, const MemberPaths& paths, server::Logger& log) {
   if (env.files().exists(env::join(paths.data_dir, "store/live")) ||
       (paths.wal_dir.empty() && env.files().exists(env::join(paths.data_dir, "node/identity")))) {
-    return invalid(fmt::format("--data-dir: {} is the folder `member`; give the directory above it",
+    return invalid(fmt::format("--data-dir: {} is the `member` subdirectory; pass its parent",
                                paths.data_dir));
   }
   const auto journal = read_journal(env.files(), paths.data_dir);
@@ -458,9 +458,9 @@ Result<void> make_servable(env::Env& env, const MemberPaths& paths, server::Logg
     auto imported = import_restored(env, paths, log);
     if (!imported && imported.error().code == ErrorCode::kExhausted) {
       return Error{ErrorCode::kExhausted,
-                   fmt::format("the disk is too full to import the restored snapshot; make room "
-                               "for its size plus 200 MB, and start again. The import needs only "
-                               "the newest of the folders {}/before-migration-* ({})",
+                   fmt::format("the disk is too full to import the restored snapshot; free up its "
+                               "size plus 200 MB and restart. The import needs only the newest of "
+                               "the directories {}/before-migration-* ({})",
                                paths.data_dir, imported.error().message)};
     }
     return imported;

@@ -194,11 +194,11 @@ Result<void> check_space(env::Files& files, Program from, const MemberPaths& pat
   const auto free = files.free_bytes(paths.data_dir);
   QUORATE_RETURN_IF_ERROR(free);
   const std::string text =
-      fmt::format("the files have {} MB; the move needs about {} MB, and {} MB are free",
+      fmt::format("the files have {} MB; the migration needs about {} MB, and {} MB are free",
                   size / kMegabyte + 1, needed / kMegabyte, *free / kMegabyte);
   Result<void> has_room;
   if (*free < needed) {
-    has_room = invalid(text + "; make room first");
+    has_room = invalid(text + "; free up space first");
   }
   add_result(report, has_room, text);
   return {};
@@ -235,7 +235,7 @@ Every member must take part. Remove a dead one first.
     report.text +=
         "   First move the directory elsewhere, because `apt purge etcd-server` deletes "
         "/var/lib/etcd.\n"
-        "   The page \"Run on Debian\" of the documentation has the commands.\n";
+        "   The documentation page \"Run on Debian\" has the commands.\n";
   }
   return report;
 }

@@ -233,9 +233,11 @@ Result<RestoredMember> restore_snapshot(env::Env& env, RestoreOptions options) {
   }
   auto member = restore_directories(env, options);
   if (!member && member.error().code == ErrorCode::kExhausted) {
-    return Error{ErrorCode::kExhausted, fmt::format("the disk is full; make room for the size of "
-                                                    "{} plus 200 MB, and repeat the command ({})",
-                                                    options.file, member.error().message)};
+    return Error{
+        ErrorCode::kExhausted,
+        fmt::format(
+            "the disk is full; free up the size of {} plus 200 MB and rerun the command ({})",
+            options.file, member.error().message)};
   }
   return member;
 }

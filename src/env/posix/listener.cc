@@ -122,15 +122,15 @@ class PosixListener final : public Listener {
 Error cannot_listen(const Address& at, int number) {
   std::string why = std::generic_category().message(number);
   if (number == EADDRINUSE && at.is_path()) {
-    why = "another program listens there, or the path names another file";
+    why = "another process listens there, or the path names another file";
   } else if (number == EADDRINUSE) {
     const std::string port = std::to_string(at.port);
-    why = "the port is in use by another program; stop it (`ss -ltnp 'sport = :" + port +
+    why = "the port is in use by another process; stop it (`ss -ltnp 'sport = :" + port +
           "'` shows it), or choose another port";
   } else if (number == EADDRNOTAVAIL) {
     why = "no interface of this machine has this address; `ip address` lists them";
   } else if (number == EACCES) {
-    why = at.is_path() ? "this user may not create a file in the folder"
+    why = at.is_path() ? "this user may not create a file in the directory"
                        : "ports below 1024 need root privileges; choose a higher port";
   }
   return {ErrorCode::kIo, "cannot listen at " + describe(at) + ": " + why};

@@ -46,16 +46,16 @@ Error leads_elsewhere(const std::string& directory) {
   return {ErrorCode::kIo,
           directory +
               " is no longer the directory that this process has opened: a file system was mounted "
-              "or unmounted, or a folder was moved or deleted. All writes since the start went to "
-              "the old directory, which a mount may now hide. Make this path lead to the data "
-              "that you want to use, and start again"};
+              "or unmounted, or a directory was moved or deleted. All writes since the start went "
+              "to the old directory, which a mount may now hide. Point this path at the data that "
+              "you want to use and restart"};
 }
 
 Error has_appeared(const std::string& directory) {
   return {ErrorCode::kIo,
           directory +
               " has appeared since this process has started: a file system was mounted, or a "
-              "folder was moved there. This process has not changed it. Start again to use it"};
+              "directory was moved there. This process has not changed it. Start again to use it"};
 }
 
 }  // namespace

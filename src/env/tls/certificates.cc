@@ -215,7 +215,7 @@ Result<CertificateReport> examine_certificate(const std::string& path, const std
   if (X509_check_purpose(certificate.get(), X509_PURPOSE_SSL_CLIENT, 0) != 1) {
     report.permits_clients = false;
     report.text +=
-        "It lacks the extended key usage clientAuth, so neither a client nor a member can "
+        "It is missing the clientAuth extended key usage, so neither a client nor a member can "
         "connect with it.\n";
   }
   return report;

@@ -366,7 +366,7 @@ Result<void> check_key_permissions(const std::string& path) {
                  "cannot read " + path + ": " + std::generic_category().message(errno)};
   }
   if ((status.st_mode & S_IRWXO) != 0) {
-    return invalid("every user who can enter its folder can access the private key " + path +
+    return invalid("every user who can enter its directory can access the private key " + path +
                    "; run `chmod o= " + path + "`, or set defaultMode for a Kubernetes Secret");
   }
   return {};

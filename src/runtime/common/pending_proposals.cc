@@ -103,7 +103,7 @@ void PendingProposals::expire(Instant now, Index ready, bool over) {
     for (std::size_t i = 0; i < waiting_.size(); ++i) {
       CommandBatch& batch = waiting_[i];
       const std::size_t committed = count_up_to(batch, ready);
-      const Instant next = batch.expire(now, committed, "no majority answered in time");
+      const Instant next = batch.expire(now, committed, "no majority responded in time");
       deadline_ = std::min(deadline_, next);
       if (committed == 0 && batch.latest_deadline() <= now) {
         count_ -= batch.size();

@@ -83,12 +83,12 @@ Result<bool> KnownPeers::check_or_add(NodeId node, Incarnation incarnation) {
                    "empty directory and an id that was never used");
   }
   if (at->second != incarnation) {
-    return invalid(
-        node_label(node) + " has lost its disk, or this node has: its incarnation is " +
-        hex_of_number(incarnation.value()) + ", and was " + hex_of_number(at->second.value()) +
-        " before. If this cluster was founded again on empty disks, that node may have "
-        "the only copy of the old data, so stop this cluster. Otherwise, remove that node "
-        "from its groups, and add it again with an id that was never used");
+    return invalid(node_label(node) + " has lost its disk, or this node has: its incarnation is " +
+                   hex_of_number(incarnation.value()) + ", and was " +
+                   hex_of_number(at->second.value()) +
+                   " before. If this cluster was bootstrapped again on empty disks, that node may "
+                   "have the only copy of the old data, so stop this cluster. Otherwise, remove "
+                   "that node from its groups, and add it again with an id that was never used");
   }
   return is_new;
 }

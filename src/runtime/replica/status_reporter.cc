@@ -32,7 +32,7 @@ RuntimeEvent::Constant describe(Stall stall) {
   if (stall == Stall::kAppliesNothing) {
     return "the state machine has applied nothing for a while";
   }
-  return "the state machine keeps up again";
+  return "the state machine has caught up";
 }
 
 void StatusReporter::follow_stall(RuntimeObserver& observer, GroupId group, const BasicStatus& at,
@@ -75,8 +75,8 @@ void StatusReporter::report_stall_change(RuntimeObserver& observer, GroupId grou
   }
   const std::string advice =
       reported_ == Stall::kPaused
-          ? "the group has one copy less meanwhile, so stop no other member, and check why this "
-            "state machine is slow, hangs or has failed"
+          ? "the group is short one replica, so don't stop another member; check why this state "
+            "machine is slow, hangs or has failed"
           : "unless it restores a large snapshot, check whether its disk hangs, or its thread is "
             "blocked";
   report_event(&observer, NodeEvent::Kind::kStalled, group, describe(reported_),
@@ -97,18 +97,17 @@ void StatusReporter::report_if_slow_leader(RuntimeObserver& observer, GroupId gr
       fields.insert(fields.begin() + 1, {"follower", slow.notice.follower});
     }
     report_event(&observer, NodeEvent::Kind::kSlowLeader, group,
-                 "a slow leader hands over, because the other members commit faster without it",
+                 "slow leader stepped down; the other members commit faster without it",
                  std::move(fields), slow.leader);
   } else if (what == StateChange::kSlowLeaderStays) {
     const SlowLeaderRecord slow = raft.status().slow_leader.value();
     log_note(&observer, group,
-             "this leader is slow, but stays for a while, because recent handovers have not helped "
-             "for long",
+             "slow leader is staying for now, because recent handovers didn't help",
              {{"previous-leader", slow.leader},
               {"backoff", slow.backoff_until - slow.at},
               {"advice",
                "check whether a leader needs more CPU time or bandwidth than it gets; if only this "
-               "member is slow, transfer the leadership"}});
+               "member is slow, transfer leadership"}});
   }
 }
 

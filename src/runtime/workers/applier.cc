@@ -286,8 +286,8 @@ void Applier::report_failed_apply(GroupId group, GroupState& state,
     const LogPosition position{command.index, command.term};
     fail(group, state,
          "entry " + describe(position) + " of " + describe(group) + ": " + applied.error().message +
-             ". This node applies no more entries before you restart it with a program that can "
-             "execute this command (docs/library/operate.md)",
+             ". This node won't apply more entries until you restart it with a version that can "
+             "execute this command (docs/library/troubleshooting.md)",
          /*is_at_command=*/true);
     return;
   }
@@ -519,10 +519,10 @@ void Applier::on_remake_snapshot(GroupId group, GroupState& state, RemakeSnapsho
   const bool was_there = kept && std::ranges::count(kept.value(), remake.last) > 0;
   const RuntimeEvent::Fields fields{{"snapshot", describe(remake.last)}};
   if (was_there) {
-    log_note(observer_, group, "a snapshot is corrupt; a new one is taken", fields);
+    log_note(observer_, group, "a snapshot is corrupt; taking a new one", fields);
   } else {
-    log_note(observer_, group,
-             "another member has requested a missing snapshot; a new one is taken", fields);
+    log_note(observer_, group, "another member has requested a missing snapshot; taking a new one",
+             fields);
   }
   static_cast<void>(begin_snapshot(group, state));
 }

@@ -14,7 +14,7 @@ Result<void> check_machine_version(std::uint32_t version, const Configuration& c
   }
   const std::string needed = std::to_string(members->version());
   return invalid("the group has accepted a command that needs version " + needed +
-                 " of the state machine, but this program has version " + std::to_string(version) +
+                 " of the state machine, but this binary has version " + std::to_string(version) +
                  ". Start this node with version " + needed + " or later; its data is intact");
 }
 
@@ -49,7 +49,7 @@ Result<Configuration> MachineVersions::raise(const Configuration& now, std::uint
   }
   if (!lagging.empty()) {
     return invalid("the command needs version " + std::to_string(version) + ", but " + lagging +
-                   "; run the new program on all members, or remove those that are gone");
+                   "; run the new version on all members, or remove those that are gone");
   }
   return with_revised_members(now, [version](Members& revised) { revised.set_version(version); });
 }
@@ -67,7 +67,7 @@ Result<void> MachineVersions::check_change(const Configuration& now,
     const bool is_checked = is_promoted || (!now.contains(member.id) && is_known(member.id));
     if (is_checked && !member.is_witness && of(member.id) < members->version()) {
       return invalid("the group needs version " + std::to_string(members->version()) + ", but " +
-                     describe_member(member.id) + "; run the new program on this node first");
+                     describe_member(member.id) + "; run the new version on this node first");
     }
   }
   return {};

@@ -242,7 +242,7 @@ void Snapshotter::begin_transfer(GroupId group, SnapshotOffered& offered) {
   const LogPosition last = install.snapshot.last;
   auto files = open(group, install.snapshot, offered.offer.manifest);
   if (!files) {
-    report_failure("an offered snapshot is refused", {group, last}, offered.from, files.error());
+    report_failure("rejected an offered snapshot", {group, last}, offered.from, files.error());
     return;
   }
   std::uint64_t bytes = 0;
@@ -396,7 +396,7 @@ void Snapshotter::seal_transfer(GroupId group, IncomingTransfer& transfer) {
                  {{"peer", transfer.from}, {"snapshot", describe(install.snapshot.last)}});
     driver_.post(CoreEvent{group, Received{std::move(transfer.install)}});
   } else if (!snapshots_.is_ending()) {
-    report_failure("a received snapshot is refused", {group, install.snapshot.last}, transfer.from,
+    report_failure("rejected a received snapshot", {group, install.snapshot.last}, transfer.from,
                    sealed.error());
   }
 }
@@ -420,8 +420,7 @@ void Snapshotter::repeat_requests() {
       continue;  // the requested pieces may be among the held tasks
     }
     if (transfer.last_activity + kTransferTimeout <= now) {
-      log_note(observer_, group, "the transfer of a snapshot has timed out",
-               {{"peer", transfer.from}});
+      log_note(observer_, group, "snapshot transfer timed out", {{"peer", transfer.from}});
       transfers_.erase(here);
       continue;
     }

@@ -149,7 +149,7 @@ def test_partitions_cause_no_wrong_answer(trial):
 def test_a_member_continues_after_a_full_disk(trial):
     member, ballast = start_and_fill_a_disk(trial)
     ballast.unlink()
-    member.wait_for_log("the disk has room again")
+    member.wait_for_log("the disk has free space again")
     trial.finish()
 
 

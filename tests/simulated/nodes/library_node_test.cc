@@ -142,7 +142,7 @@ TEST(LibraryNodes, DiscoverThatTheyHaveLostTheirDisk) {
     cluster.world.run_for(delay);
     machine.crash();
   }
-  EXPECT_THAT(cluster.start_error, ::testing::HasSubstr("has taken part in this cluster already"));
+  EXPECT_THAT(cluster.start_error, ::testing::HasSubstr("has already run in this cluster"));
 }
 
 TEST(LibraryNodes, ATransferWithoutATargetChoosesAResponsiveVoter) {

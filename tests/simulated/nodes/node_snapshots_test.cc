@@ -88,7 +88,7 @@ class NodeSnapshots : public quorate::testing::SimulatedNodes {
     rot_snapshots(first, damage_kind);
     start(behind);
     EXPECT_EQ(get(behind, "k7"), std::string(300, 'b'));
-    EXPECT_TRUE(noted("is corrupt; a new one is taken"));
+    EXPECT_TRUE(noted("is corrupt; taking a new one"));
     EXPECT_FALSE(noted("is refused")) << "nothing wrong was offered";
   }
   void lose_at_rest(DamageKind damage_kind) {
@@ -351,7 +351,7 @@ TEST_F(LargeSnapshots, TheVerificationContinuesInANewerSnapshotAndReleasesTheOld
   world.run_for(500ms);
   EXPECT_EQ(snapshot_files(follower).size(), 1U);
   rot_snapshots(follower);
-  EXPECT_TRUE(world.run_until([&] { return noted("is corrupt; a new one is taken"); }, 10s));
+  EXPECT_TRUE(world.run_until([&] { return noted("is corrupt; taking a new one"); }, 10s));
 }
 
 class SnapshotsOfDurableStateMachines : public NodeSnapshots {
@@ -369,7 +369,7 @@ TEST_F(SnapshotsOfDurableStateMachines, Scenario17AreVerifiedWhenTheirNodeStarts
   start(victim);
   EXPECT_EQ(get(victim, "k7"), std::string(300, 'a'));
   world.run_for(1s);
-  EXPECT_TRUE(noted("is corrupt; a new one is taken"));
+  EXPECT_TRUE(noted("is corrupt; taking a new one"));
   EXPECT_FALSE(noted("the snapshot on this node is corrupt")) << "it began without it";
   machine(victim).crash(Survival::kNone);
   ASSERT_TRUE(disk(victim).lose("/registers"));

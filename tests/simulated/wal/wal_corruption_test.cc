@@ -658,7 +658,7 @@ TEST_F(WalFiles, OpenDoesNotCreateADirectoryAndCreateDoesNotReplaceOne) {
   log.disk.lose(kPath + "/identity");
   EXPECT_THAT(error_of(DataDirectory::create(log.disk.files(), kPath, kIdentity, kTiny)),
               HasSubstr("/data/identity is missing"));
-  expect_refused("is not the directory of a node");
+  expect_refused("does not contain a Quorate node");
 }
 
 TEST_F(WalFiles, AMissingFolderOfSnapshotsIsCreated) {

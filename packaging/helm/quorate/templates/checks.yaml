@@ -14,7 +14,7 @@
     {{- fail "Set either restore.at or restore.snapshot, and leave the other one empty." }}
   {{- end }}
   {{- if and (kindIs "string" .Values.restore.at) (not (regexMatch "^([0-9]*|[0-9-]{10}T[0-9:.]+(Z|[+-][0-9:]+))$" .Values.restore.at)) }}
-    {{- fail "restore.at must be a fixed moment: a revision, or a time with its zone, such as 2026-12-30T18:23:22Z." }}
+    {{- fail "restore.at must be a fixed point in time: a revision, or a timestamp with a time zone, such as 2026-12-30T18:23:22Z." }}
   {{- end }}
   {{- if eq $folder "quorate" }}
     {{- fail $needsFolder }}
@@ -39,7 +39,7 @@
     {{- fail $needsFolder }}
   {{- end }}
   {{- if and (not $.Values.restore.enabled) (ne $folder $oldFolder) }}
-    {{- fail (printf "The data is in the folder %s, which only a restore changes. Set storage.directory=%s. To give up a restore, use `helm rollback`." $oldFolder $oldFolder) }}
+    {{- fail (printf "The data is in the directory %s, which only a restore changes. Set storage.directory=%s. To give up a restore, use `helm rollback`." $oldFolder $oldFolder) }}
   {{- end }}
 {{- else }}
   {{- /* The volumes remain after `helm uninstall`. */}}

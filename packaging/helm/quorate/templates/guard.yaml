@@ -6,7 +6,7 @@
 # operator deletes it after removing members.
 #
 # The ConfigMap is guarded as well, because a refused rollback must not shorten its list. Members
-# with empty volumes found a new cluster if all members in this list are empty.
+# with empty volumes bootstrap a new cluster if all members in this list are empty.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
