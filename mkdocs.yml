@@ -38,7 +38,6 @@ nav:
       - contents.md
       - 中文简介: source/README.zh-CN.md
       - evidence.md
-      - night.md
       - Changes: source/CHANGELOG.md
   - Server:
       - Overview: server/README.md
@@ -55,7 +54,7 @@ nav:
           - Monitoring: server/monitoring.md
           - Backup and disaster recovery: server/backup.md
           - Undo a deletion: server/undo.md
-          - Back up an etcd: server/back-up-etcd.md
+          - Back up an etcd cluster: server/back-up-etcd.md
           - Disk space: server/disk-space.md
           - Members: server/members.md
           - Upgrade: server/upgrade.md
@@ -70,11 +69,11 @@ nav:
       - Evaluate:
           - server/differences.md
           - server/clients.md
-          - Accidents: server/accidents.md
+          - Failure scenarios: server/accidents.md
           - server/limits.md
           - server/performance.md
   - Library:
-      - From a first program to production:
+      - From first steps to production:
           - library/tutorial.md
           - library/testing.md
           - library/typed.md
@@ -83,10 +82,11 @@ nav:
           - library/reads.md
           - library/guarantees.md
           - library/membership.md
+          - library/multi-raft.md
           - library/operate.md
           - library/backups.md
           - library/upgrades.md
-          - library/slow.md
+          - library/troubleshooting.md
       - Other interfaces:
           - library/state-machines.md
           - library/conformance.md
@@ -113,7 +113,6 @@ nav:
       - Metrics: reference/metrics.md
       - quorate ctl: reference/ctl.md
       - C++ API: api/index.html
-      - reference/starts.md
       - reference/stability.md
       - reference/glossary.md
       - Formats:
@@ -129,6 +128,7 @@ nav:
       - internals/architecture.md
       - internals/store.md
       - internals/http.md
+      - internals/starts.md
       - internals/adr/README.md
       - Contribute:
           - source/CONTRIBUTING.md

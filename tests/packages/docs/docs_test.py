@@ -182,7 +182,7 @@ def test_the_reference_of_flags_is_current():
 
 def test_metrics_that_are_named_exist():
     source = "".join((ROOT / "src" / name).read_text() for name in ("node/metrics.cc", "runtime/common/runtime_observer.h"))
-    for name in re.findall(r"`(quorate_\w+)`", (ROOT / "docs/library/slow.md").read_text()):
+    for name in re.findall(r"`(quorate_\w+)`", (ROOT / "docs/library/troubleshooting.md").read_text()):
         assert f'"{name}"' in source
 
 

@@ -294,7 +294,7 @@ void sends_requests() {
 #include "requests-3.inc"
   pending.wait();
   const Node& node = *counter.node();
-#include "slow-1.inc"
+#include "troubleshooting-1.inc"
   expect(sums[sync + "_count"] > 0);
 }
 
@@ -368,18 +368,18 @@ void run() {
   expect(changed);
   for (const std::uint64_t id : {2, 3, 4}) {
     Node& node = cluster.nodes.at(id);
-#include "membership-8.inc"
+#include "multi-raft-1.inc"
     expect(created);
   }
   group = cluster.group(GroupId{2});
   Node& node = cluster.nodes.at(5);
-#include "membership-9.inc"
+#include "multi-raft-2.inc"
   expect(joined);
-#include "membership-10.inc"
+#include "multi-raft-3.inc"
   expect(admitted);
-#include "membership-11.inc"
+#include "multi-raft-4.inc"
   expect(tuned);
-#include "membership-12.inc"
+#include "multi-raft-5.inc"
   expect(ended);
 }
 
@@ -475,9 +475,9 @@ void sets_certificates() {
   expect(!options.tls.trusted_ca.empty(), "the certificates are set");
 }
 
-#include "operate-4.inc"
-#include "operate-5.inc"
-#include "operate-6.inc"
+#include "troubleshooting-2.inc"
+#include "troubleshooting-3.inc"
+#include "troubleshooting-4.inc"
 
 void run() {
   is_watched();

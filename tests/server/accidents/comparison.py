@@ -1,4 +1,4 @@
-"""Turns the outcomes of the accidents into docs/server/accidents.md."""
+"""Turns the outcomes of the accidents into docs/server/accidents.md and the README in this directory."""
 
 import datetime
 import inspect
@@ -21,7 +21,7 @@ def lease_rank(row):
 # For each measure: its value in a row, where less is better, and the difference that still counts as equal.
 MEASURES = {
     "lost writes": (lambda row: row["lost_writes"] > 0, 0),
-    "wrong answers": (lambda row: row["wrong_answers"] > 0, 0),
+    "wrong results": (lambda row: row["wrong_answers"] > 0, 0),
     "time without writes": (lambda row: math.inf if row["outage_needs_person"] else row["outage"], NOISE),
     "lease": (lease_rank, 0),
     "health checks": (lambda row: max(*row["false_passes"].values(), *row["false_alarms"].values()), NOISE),
@@ -69,14 +69,14 @@ def description(accident, rows):
     return item(text + "".join(f" Commands for {server}: {commands}." for server, commands in remedies.items()))
 
 
-def page(rows):
+def page(rows, template):
     results = [(accident, {server: row for server in ("Quorate", "etcd") for row in rows
                            if (row["accident"], row["server"]) == (name, server)}) for name, accident in ACCIDENTS.items()]
     results = [(accident, both) for accident, both in results if both]
     worse = {accident.title: advantages(both["etcd"], both["Quorate"]) for accident, both in results if len(both) == 2}
-    return Path(__file__).with_name("page.md.in").read_text().format(
+    return Path(__file__).with_name(template).read_text().format(
         date=datetime.date.today(), cores=os.cpu_count(), etcd=rows[0]["etcd_version"],
         etcd_is_better="\n".join(item(f"{title}: {', '.join(measures)}.") for title, measures in worse.items() if measures)
-        or "In this run, etcd was better in no measure of any accident.",
+        or "In this run, etcd wasn't better by any measure in any scenario.",
         table="\n".join(line for each in results for line in table_lines(*each)),
         descriptions="\n".join(description(*each) for each in results))

@@ -6,12 +6,12 @@ from stories import ACCIDENTS
 
 
 def pytest_terminal_summary(terminalreporter, config):
-    """Writes build/accidents.md. With --record, a complete run also replaces the page of the guide."""
+    """Writes build/accidents.md. With --record, a complete run also replaces the guide's page and the README."""
     rows = [value for outcome in ("passed", "failed") for report in terminalreporter.getreports(outcome)
             for name, value in report.user_properties if name == "row"]
-    paths = [ROOT / "build/accidents.md"] if rows and not hasattr(config, "workerinput") else []
+    pages = {"build/accidents.md": "page.md.in"} if rows and not hasattr(config, "workerinput") else {}
     if config.option.record and len(rows) == 2 * len(ACCIDENTS):
-        paths.append(ROOT / "docs/server/accidents.md")
-    for path in paths:
-        path.write_text(page(rows))
-        terminalreporter.write_line(f"The table of accidents is in {path}")
+        pages |= {"docs/server/accidents.md": "page.md.in", "tests/server/accidents/README.md": "README.md.in"}
+    for path, template in pages.items():
+        (ROOT / path).write_text(page(rows, template))
+        terminalreporter.write_line(f"Wrote {path}")
