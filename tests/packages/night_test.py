@@ -2,10 +2,13 @@
 
 import re
 import shutil
+import signal
+import subprocess
+from pathlib import Path
 
 import pytest
 
-from harness import ROOT, output_of, run
+from harness import ROOT, TIMEOUT, background, output_of, run, until
 
 STEPS = """
 cmake_minimum_required(VERSION 3.25)
@@ -49,7 +52,8 @@ def test_a_night_fails_until_each_step_has_passed(night, folder):
     assert night("first")[:2] == (1, ["first"])
     assert night("--continue")[:2] == (1, ["second"])
     fault.unlink()
-    assert night("--continue") == (0, ["second"], [passed] * 3)
+    assert night("--continue") == (0, ["second"], [passed, ("passed after a failure", commit), passed])
+    assert (folder / "build/night/second.failed.log").exists()
     assert night("--continue")[:2] == (0, [])
     fault.touch()
     assert night() == (1, ["first", "second", "third"], [passed, ("FAILED", commit), passed])
@@ -70,6 +74,34 @@ def test_skipped_tests_are_recorded_and_are_no_pass(night, folder):
     code, _, rows = night()
     assert (code, [result for result, _ in rows]) == (1, ["passed (9 skipped)", "skipped", "FAILED"])
     assert night("--continue")[1] == ["second", "third"]
+
+
+def test_a_night_keeps_its_seed_until_the_next_one_begins(night, folder):
+    (folder / "build/first.sh").write_text("echo $QUORATE_NIGHT_SEED > ../seed; false")
+    record, seed = folder / "docs/night.md", folder / "build/seed"
+    night()
+    record.write_text(record.read_text().replace(f"night is {seed.read_text().strip()}", "night is 17"))
+    for words, is_kept in (["--continue"], True), (["first"], True), ([], False):
+        night(*words)
+        assert (seed.read_text() == "17\n") == is_kept
+
+
+def test_the_nightly_tests_use_the_seed_of_the_night(folder):
+    output_of("cmake", "-S", ROOT / "tests/steps", "-B", folder, env={"QUORATE_NIGHT_SEED": "17"})
+    assert '"--seeds" "17..2896"' in (folder / "CTestTestfile.cmake").read_text()
+
+
+@pytest.mark.parametrize("name", ["SIGINT", "SIGTERM"])
+def test_a_signal_stops_a_test_even_if_it_has_its_own_session_and_ignores_signals(night, folder, name):
+    (folder / "build/first.sh").write_text("""setsid -w sh -c 'trap "" INT TERM; echo $$ > ../pid; exec sleep 600'""")
+    pid = folder / "build/pid"
+    with background("scripts/dev/night", "first", cwd=folder, stdout=subprocess.DEVNULL) as runner:
+        until(lambda: pid.exists() and pid.read_text())
+        runner.send_signal(signal.Signals[name])
+        assert runner.wait(TIMEOUT) == 128 + signal.Signals[name]
+    process = Path("/proc", pid.read_text().strip())
+    until(lambda: not (process / "cwd").exists())  # a zombie has no working directory
+    assert "| `first` | not run |" in (folder / "docs/night.md").read_text()
 
 
 def test_a_commit_during_a_step_is_marked(night, folder):

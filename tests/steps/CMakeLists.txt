@@ -6,8 +6,11 @@ enable_testing()
 
 set(JOBS 2 CACHE STRING "The number of processes that a step may use")
 cmake_path(SET ROOT NORMALIZE "${CMAKE_CURRENT_SOURCE_DIR}/../..")
-# The nightly tests use new seeds each time.
-string(TIMESTAMP SEED "%s" UTC)
+# The nightly tests use new seeds each time, but `./dev night` keeps its seed until it begins a new night.
+set(SEED "$ENV{QUORATE_NIGHT_SEED}")
+if(SEED STREQUAL "")
+  string(TIMESTAMP SEED "%s" UTC)
+endif()
 
 # The steps of CI keep their files in memory if there is room, because a slow sync of a shared disk causes elections that
 # most tests do not expect. The battery and the nightly tests tolerate such elections, so they use the disk.
