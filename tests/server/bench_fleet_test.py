@@ -52,7 +52,7 @@ def test_both_servers_lose_nothing_when_their_leader_is_killed(quorate_lab, etcd
     results = measure(quorate_lab, f"{TINY} --steps seconds=1,reads=2,compact,pages=300,kill-leader")
     assert [check["server"] for check in results["check"]] == ["etcd", "quorate"]
     assert [step["elections"] > 0 for step in results["step"] if step["step"] == "kill-leader"] == [True, True]
-    assert {"etcd", "quorate", "kill-leader", "p99"} <= set(results["chart"].itertext())
+    assert {"etcd", "quorate", "New leader after a crash", "p99"} <= set(results["chart"].itertext())
     labels = [text for text in results["summary"].itertext() if text.strip()]
     bars = labels[labels.index("Read, 2 at a time") + 1:]
     for step, bar in zip([step for step in results["step"] if step["step"] == "reads=2"], bars[:2], strict=True):

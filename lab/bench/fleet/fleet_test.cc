@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "lab/bench/fleet/recorder.h"
+#include "lab/bench/fleet/report.h"
 #include "lab/bench/fleet/resource.h"
 #include "lab/bench/fleet/schedule.h"
 #include "lab/bench/fleet/slow_disk.h"
@@ -20,6 +21,20 @@ using namespace std::chrono_literals;
 using testing::HasSubstr;
 
 std::string error_of(const auto& result) { return result ? "" : result.error().message; }
+
+TEST(FleetChart, DrawsNoLatencyAcrossAPeriodWithoutRequests) {
+  std::vector<ServerResult> results(1);
+  std::vector<Timeline::Interval>& intervals = results[0].timeline.intervals;
+  intervals.resize(6);
+  for (const std::size_t i : {0U, 1U, 3U, 4U}) {
+    intervals[i].latencies.add(1ms);
+  }
+  const std::string svg = draw_chart("title", results);
+  const std::size_t start = svg.find("round' d='");
+  std::string p99 = svg.substr(start, svg.find("/>", start) - start);
+  std::erase_if(p99, [](char letter) { return letter != 'M' && letter != 'L'; });
+  EXPECT_EQ(p99, "MLML");
+}
 
 // Has one pod with the versions 1 to 3, and one watch. Version N has the revision 10 N.
 class FleetCheck : public testing::Test {

@@ -218,12 +218,18 @@ Result<std::unique_ptr<ServerCluster>> ServerCluster::start(const Setting& setti
   }
   cluster->directory_ = std::move(directory.value());
   QUORATE_RETURN_IF_ERROR(setting.uses_tls ? cluster->create_certificates() : Result<void>{});
-  const auto ports = choose_ports(3 * (size + 1));
+  if (cluster->kind() == ServerKind::kEtcd) {
+    // etcd serves gRPC over TLS much faster if HTTP has its own port. Old versions have no such
+    // flag.
+    const auto help = run_program({cluster->options_.program, "--help"});
+    cluster->has_http_port_ = help && help->find("--listen-client-http-urls") != std::string::npos;
+  }
+  const auto ports = choose_ports(4 * (size + 1));
   if (!ports) {
     return ports.error();
   }
-  for (std::size_t i = 0; i < ports.value().size(); i += 3) {
-    cluster->ports_.push_back({ports.value()[i], ports.value()[i + 1], ports.value()[i + 2]});
+  for (std::size_t i = 0; i < ports.value().size(); i += 4) {
+    cluster->ports_.push_back({(*ports)[i], (*ports)[i + 1], (*ports)[i + 2], (*ports)[i + 3]});
   }
   for (std::size_t i = 0; i < size; ++i) {
     QUORATE_RETURN_IF_ERROR(cluster->start_again(i));
@@ -296,8 +302,15 @@ std::vector<std::string> ServerCluster::words(std::size_t which) const {
                              "bench",
                              "--log-level",
                              "error"});
-  // These are etcd's defaults. Quorate's own are shorter, which would shorten its failover.
+  // The defaults of both servers.
   words.insert(words.end(), {"--heartbeat-interval=100", "--election-timeout=1000"});
+  if (kind() == ServerKind::kEtcd) {
+    // kubeadm's setting, and the default since etcd 3.6. It saves memory and shortens a restart.
+    words.emplace_back("--snapshot-count=10000");
+  }
+  if (has_http_port_) {
+    words.push_back("--listen-client-http-urls=" + url(ports_[which].http));
+  }
   words.insert(words.end(), tls_flags_.begin(), tls_flags_.end());
   words.push_back("--listen-metrics-urls=http://127.0.0.1:" + std::to_string(metrics_port(which)));
   words.insert(words.end(), options_.flags.begin(), options_.flags.end());

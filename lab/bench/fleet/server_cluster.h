@@ -118,6 +118,7 @@ class ServerCluster {
     std::uint16_t client = 0;
     std::uint16_t peer = 0;
     std::uint16_t metrics = 0;
+    std::uint16_t http = 0;
   };
 
   ServerCluster(const Setting& setting, ClusterOptions options)
@@ -133,6 +134,7 @@ class ServerCluster {
   std::shared_ptr<const tls::Credentials> tls_;  // for clients; null without TLS
   std::vector<std::string> tls_flags_;
   std::vector<Ports> ports_;
+  bool has_http_port_ = false;  // etcd with --listen-client-http-urls
   mutable Mutex mutex_;
   std::map<std::size_t, std::unique_ptr<ServerProcess>> processes_ QUORATE_GUARDED_BY(mutex_);
   double killed_cpu_us_ QUORATE_GUARDED_BY(mutex_) = 0;
