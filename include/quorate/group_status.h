@@ -49,7 +49,7 @@ struct GroupStatus {
   // The first entry after which a comparison found that this node and another member have different
   // states. 0 if no difference was found. See NodeOptions::compare_every.
   Index diverged_at;
-  // The highest version that a command has needed so far. Older applications cannot run this group.
+  // The highest version that a command has needed so far. Older binaries cannot run this group.
   std::uint32_t version = 0;
   // The highest version that commands can use now: the lowest one that the members have reported to
   // this node. It equals `version` while a member is unreachable. Witnesses do not count.

@@ -258,7 +258,7 @@ class ServerProcess final : private MemberHost {
         folders = check_folders();
       }
       if (!folders) {
-        log_.error("member stopped because a directory was replaced",
+        log_.error("member stopped because a directory was replaced or removed",
                    {{"error", folders.error().message}});
         exit_code_ = 1;
         restarts_ = false;

@@ -3,11 +3,13 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+
 #include <unistd.h>
 
 #include <cctype>
 #include <filesystem>
 #include <fstream>
+#include <regex>
 #include <sstream>
 
 #include "server/config/server_config.h"
@@ -192,13 +194,27 @@ TEST(EtcdSettings, CompactHashCheckEnablesTheComparisonOfTheMembers) {
   EXPECT_EQ(interval({gate, "--corrupt-check-time=2m"}), std::chrono::minutes{2});
 }
 
+// Returns the help with one line for each flag.
+std::string unwrapped_help() {
+  return std::regex_replace(serve_help(), std::regex{"\n {10,}"}, " ");
+}
+
+TEST(EtcdSettings, TheHelpFitsInto100Columns) {
+  std::istringstream help{serve_help()};
+  for (std::string line; std::getline(help, line);) {
+    EXPECT_LE(line.size(), 100U) << line;
+  }
+}
+
 TEST(EtcdSettings, TheDefaultTimingIsThatOfEtcd) {
-  EXPECT_THAT(serve_help(), testing::ContainsRegex("--heartbeat-interval[^\n]*; default: 100\n"));
-  EXPECT_THAT(serve_help(), testing::ContainsRegex("--election-timeout[^\n]*; default: 1000\n"));
+  EXPECT_THAT(unwrapped_help(),
+              testing::ContainsRegex("--heartbeat-interval[^\n]*; default: 100\n"));
+  EXPECT_THAT(unwrapped_help(),
+              testing::ContainsRegex("--election-timeout[^\n]*; default: 1000\n"));
 }
 
 TEST(EtcdSettings, TheHelpTakesTheDefaultsFromTheOptions) {
-  const std::string help = serve_help();
+  const std::string help = unwrapped_help();
   EXPECT_THAT(help, HasSubstr("accepts clients; default: http://localhost:2379\n"));
   EXPECT_THAT(help, HasSubstr("in a transaction; default: 128\n"));
   EXPECT_THAT(help, HasSubstr("for idle watches; default: 10m\n"));

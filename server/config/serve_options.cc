@@ -187,9 +187,27 @@ Result<void> check(const ServeOptions& options) {
     return invalid("--election-timeout must be at least five times --heartbeat-interval");
   }
   if (options.election_timeout > kMaxElectionTimeout) {
-    return invalid("--election-timeout must be at most 50000: a failover takes at least this long");
+    return invalid("--election-timeout must be at most 50000: a failover can take this long");
   }
   return {};
+}
+
+// Returns a flag and its description in two columns, wrapped to 100 characters.
+std::string help_row(std::string_view name, std::string_view description) {
+  constexpr std::size_t kIndent = 36;
+  constexpr std::size_t kWidth = 100 - kIndent;
+  const std::string next_line = "\n" + std::string(kIndent, ' ');
+  std::string row = fmt::format("  --{}", name);
+  row += row.size() + 2 > kIndent ? next_line : std::string(kIndent - row.size(), ' ');
+  while (description.size() > kWidth) {
+    const std::size_t space = description.rfind(' ', kWidth);
+    if (space == std::string_view::npos) {
+      break;
+    }
+    row.append(description.substr(0, space)).append(next_line);
+    description.remove_prefix(space + 1);
+  }
+  return row.append(description).append("\n");
 }
 
 }  // namespace
@@ -256,8 +274,8 @@ std::string serve_help() {
     }
     if (flag.kind == ServeFlag::FlagType::kSupported) {
       const std::string value = flag.value.show != nullptr ? flag.value.show(defaults) : "";
-      text += fmt::format("  --{:43} {}{}{}\n", flag.name, flag.help,
-                          value.empty() ? "" : "; default: ", value);
+      text += help_row(flag.name,
+                       fmt::format("{}{}{}", flag.help, value.empty() ? "" : "; default: ", value));
     }
   }
   return text;

@@ -113,7 +113,7 @@ def write_repairs(cluster):
     for manifest in b.data.glob("member/store/state-*/MANIFEST-*"):
         manifest.unlink()
     b.launch()
-    b.wait_for_log("has set its store aside")
+    b.wait_for_log("moved the store aside")
     b.stop()
 
     c.flags.append(FORCE)

@@ -277,7 +277,7 @@ def test_a_file_that_stays_unreadable_for_a_minute_leads_to_a_repair(cluster, pa
     date, rest = fault.read_text().split(" ", 1)
     fault.write_text(f"{int(date) - 60} {rest}")
     a.launch()
-    a.wait_for_log("has set its store aside")
+    a.wait_for_log("moved the store aside")
     a.kill()  # the new store has files with the same names, which strace would fail, too
     a.prefix = []
     a.start()

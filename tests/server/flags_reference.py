@@ -41,7 +41,7 @@ def generate(server):
     commands = {command.name.split()[-1]: command for command in read_command(pathlib.Path(server).absolute()).children}
     text = INTRODUCTION
     for flag, description in ROW.findall(commands["serve"].help):
-        meaning, _, default = description.partition("; default: ")
+        meaning, _, default = " ".join(description.split()).partition("; default: ")
         text += f"| `{flag}` | {cell(meaning)} | {cell(default)} |\n"
     for name in sorted(commands.keys() - {"serve", "ctl", "version", "members"}):  # `members` is for the library
         for command in commands[name].walk():

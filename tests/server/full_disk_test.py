@@ -65,7 +65,7 @@ def test_unused_files_of_the_log_make_room_for_a_start(cluster, disk, first_size
 def test_unused_files_of_the_log_make_room_for_the_store(cluster, disk):
     member = start_with_spare_segments(cluster, disk)
     fill(disk)
-    until(lambda: put_large_value(member) and "the disk of the store is full" in member.log())
+    until(lambda: put_large_value(member) and "store disk is full" in member.log())
     member.wait_for_log("store disk has free space again")
     member.put("k", "v")
 

@@ -14,7 +14,7 @@ from harness.http2 import DATA, END_HEADERS, HEADERS, PREFACE, frame, grpc_head
 
 READY = "ready to serve client requests"
 # A busy test machine can cause these warnings.
-SLOW = ("apply request took too long", "slow fdatasync", "delay is close to the election timeout")
+SLOW = ("apply request took too long", "slow fdatasync", "delay exceeds half the election timeout")
 
 
 def events(path, message=None):

@@ -159,7 +159,7 @@ def test_the_repair_of_a_store_does_not_let_a_forgotten_flag_act_again(cluster):
     a.stop()
     damage_store(a)
     a.start()
-    assert "has set its store aside" in a.log()
+    assert "moved the store aside" in a.log()
     a.stop()
     a.start()
     assert f"{FORCE} is ignored" in a.log()

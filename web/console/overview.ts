@@ -79,7 +79,7 @@ function describeProblem({ kind, member, peer_url: url }: Problem): [string, str
       isDown() ? say("Start it.", "请启动它。") : say("Start it, or remove it.", "请启动它，或把它移除。"),
     ],
     UNREACHABLE: [
-      say(`${name} does not answer.`, `${name} 没有响应。`),
+      say(`${name} is not responding.`, `${name} 没有响应。`),
       say("Check its process and its network.", "请检查它的进程和网络。") +
         (isDown()
           ? ""

@@ -381,7 +381,7 @@ await test("the overview explains a crash of the leader, and works without a maj
   await screenshot(page, "console-down");
   assert.match(
     await plain.run(QUORATE, "top"),
-    /is down: 1 of 3 voters.*Quorum\s+loss.*does not answer.*was lost/s,
+    /is down: 1 of 3 voters.*Quorum\s+loss.*is not responding.*was lost/s,
   );
   await plain.kill(member);
   await see(page, ".failures", "is not responding. Open the console of another member.");

@@ -376,12 +376,12 @@ int run_deletions(ctl::Context& context) {
 }  // namespace
 
 ctl::CtlCommand list_command() {
-  return {"list", "<folder>", "List the restorable intervals and the gaps", {}, run_list};
+  return {"list", "<dir>", "List the restorable intervals and the gaps", {}, run_list};
 }
 
 ctl::CtlCommand changes_command() {
   return {"changes",
-          "<directory or snapshot> [prefix]",
+          "<dir|snapshot> [prefix]",
           "Show the recorded changes",
           {kFromFlag,
            kToFlag,
@@ -393,7 +393,7 @@ ctl::CtlCommand changes_command() {
 
 ctl::CtlCommand deletions_command() {
   return {"deletions",
-          "<directory or snapshot> [prefix]",
+          "<dir|snapshot> [prefix]",
           "Find mass deletions and deleted Kubernetes namespaces",
           {kFromFlag,
            kToFlag,

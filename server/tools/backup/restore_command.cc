@@ -92,7 +92,7 @@ int run_restore(ctl::Context& context) {
 
 ctl::CtlCommand restore_command() {
   return {"restore",
-          "<folder> <file>",
+          "<dir> <file>",
           "Write the state at a point in time as a snapshot",
           {{"at", 0, ctl::FlagKind::kText, "", "The revision or time; default: the latest state"},
            {"keep-revision", 0, ctl::FlagKind::kBool, "false",

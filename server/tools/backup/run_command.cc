@@ -85,8 +85,8 @@ ctl::CtlCommand run_command() {
   using ctl::FlagKind;
   return {
       "run",
-      "<folder>",
-      "Save a snapshot, and then record every revision",
+      "<dir>",
+      "Save a snapshot, then record every revision",
       {{"retention", 0, FlagKind::kDuration, "168h",
         "Keep every revision of this period restorable"},
        {"snapshot-interval", 0, FlagKind::kDuration, "24h", "Take a snapshot at least this often"},

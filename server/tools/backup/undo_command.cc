@@ -269,9 +269,9 @@ void undo_from_folder(ctl::Context& context) {
   warn_if_behind(to, reached);
   std::vector<std::string> warnings;
   if (cluster.cluster_id != state.cluster_id()) {
-    warnings.push_back(
-        fmt::format("the backup is of cluster {:x}, but the keys will be written to cluster {:x}",
-                    state.cluster_id(), cluster.cluster_id));
+    warnings.push_back(fmt::format(
+        "the backup belongs to cluster {:x}, but the keys will be written to cluster {:x}",
+        state.cluster_id(), cluster.cluster_id));
   }
   carry_out(context, connection, state, interval, recent, plan, warnings);
 }
@@ -364,8 +364,8 @@ ctl::CtlCommand undo_command() {
   using ctl::FlagKind;
   return {
       "undo",
-      "<directory or snapshot> [prefix...]",
-      "Restore deleted keys in a running cluster (experimental for Kubernetes)",
+      "<dir|snapshot> [prefix...]",
+      "Restore deleted keys online (experimental for Kubernetes)",
       {{"namespace", 'n', FlagKind::kText, "", "Only this Kubernetes namespace and its objects"},
        {"cluster-scoped", 0, FlagKind::kBool, "false", "Only cluster-scoped Kubernetes objects"},
        {"as-of", 0, FlagKind::kText, "",

@@ -121,8 +121,8 @@ Replay check_files(ctl::Context& context, const std::vector<History>& histories)
 Result<void> check_cluster(Connection& connection, const Probe& cluster, const Replay& replay) {
   if (cluster.cluster_id != replay.cluster_id()) {
     return invalid(
-        fmt::format("the backup is of cluster {:x}, but cluster {:x} responds; check --endpoints, "
-                    "and that `quorate backup run` is running",
+        fmt::format("the backup belongs to cluster {:x}, but cluster {:x} responds; check "
+                    "--endpoints, and that `quorate backup run` is running",
                     replay.cluster_id(), cluster.cluster_id));
   }
   if (cluster.revision < replay.reached().revision) {
@@ -205,8 +205,8 @@ int run_verify(ctl::Context& context) {
 
 ctl::CtlCommand verify_command() {
   return {"verify",
-          "<folder>",
-          "Check all files, and compare the latest state with the cluster",
+          "<dir>",
+          "Check all files and compare the latest state with the cluster",
           {},
           run_verify,
           "If a cluster responds, the backup must also catch up with it within --command-timeout.\n"

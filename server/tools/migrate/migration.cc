@@ -458,9 +458,9 @@ Result<void> make_servable(env::Env& env, const MemberPaths& paths, server::Logg
     auto imported = import_restored(env, paths, log);
     if (!imported && imported.error().code == ErrorCode::kExhausted) {
       return Error{ErrorCode::kExhausted,
-                   fmt::format("the disk is too full to import the restored snapshot; free up its "
-                               "size plus 200 MB and restart. The import needs only the newest of "
-                               "the directories {}/before-migration-* ({})",
+                   fmt::format("the disk is too full to import the restored snapshot; free up the "
+                               "snapshot's size plus 200 MB and restart. The import needs only the "
+                               "newest of the directories {}/before-migration-* ({})",
                                paths.data_dir, imported.error().message)};
     }
     return imported;

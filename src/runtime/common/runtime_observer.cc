@@ -10,7 +10,7 @@ void log_long_delay(RuntimeObserver* observer, RuntimeEvent::Fields fields, Dura
       std::to_string(5 * took / std::chrono::milliseconds{1}) + " ms";
   fields.insert(fields.end(),
                 {{"took", took}, {"election-timeout", election_timeout}, {"advice", advice}});
-  log_note(observer, "delay is close to the election timeout", std::move(fields));
+  log_note(observer, "delay exceeds half the election timeout", std::move(fields));
 }
 
 }  // namespace quorate

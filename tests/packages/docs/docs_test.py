@@ -188,7 +188,7 @@ def test_metrics_that_are_named_exist():
 
 def test_messages_in_the_troubleshooting_tables_exist():
     sources = "".join(path.read_text() for folder in ("src", "server") for path in ROOT.glob(f"{folder}/**/*")
-                      if path.suffix in (".h", ".cc") and not path.stem.endswith("_test"))
+                      if path.suffix in (".h", ".cc") and not path.stem.endswith(("_test", "metrics_page")))  # not a metric's help
     sources = re.sub(r"(?m)^ *//.*", "", sources)  # a comment may quote a message that is gone
     sources = re.sub(r'"\s*\n\s*"', "", sources)  # joins the literals that are split over lines
     tables = re.findall(r"^\| message \|.*\n((?:\|.*\n)+)", (ROOT / "docs/server/troubleshooting.md").read_text(), re.M)
