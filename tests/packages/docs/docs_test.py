@@ -100,6 +100,11 @@ def test_the_tutorial(home, terminals, pytestconfig):
     (folder / "CMakeLists.txt").write_text(cmake + test_cmake)
     shell(home, f"({test}) > output", folder)
     assert (folder / "output").read_text().splitlines()[-1] == "15"
+    fetch_content, pkg_config = (text for _, text in blocks("docs/library/tutorial.md", "text")[-2:])
+    shell(home, pkg_config, folder)
+    # packages_test.py builds this project, which takes minutes.
+    tested = (ROOT / "tests/packages/fetch_content/CMakeLists.txt").read_text().splitlines()
+    assert set(fetch_content.replace("/path/to/quorate", '"${CMAKE_CURRENT_SOURCE_DIR}/../../.."').splitlines()) <= set(tested)
 
 
 def test_readme(home, terminals):
