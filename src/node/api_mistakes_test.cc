@@ -129,6 +129,22 @@ TEST_F(ApiMistakes, AStoppedNodeAnIoErrorAndACancellationHaveTheirOwnCodes) {
   EXPECT_FALSE(account.propose(Deposit{1}).get().outcome.may_retry());
 }
 
+TEST(Retries, OnlyTemporaryRefusalsMayBeRetried) {
+  std::vector<Refusal> retried;
+  Outcome outcome;
+  EXPECT_FALSE(outcome.may_retry()) << "an unknown outcome";
+  outcome.status = OutcomeStatus::kRefused;
+  for (int number = 0; number <= static_cast<int>(Refusal::kConflict); ++number) {
+    outcome.refusal = static_cast<Refusal>(number);
+    if (outcome.may_retry()) {
+      retried.push_back(*outcome.refusal);
+    }
+  }
+  EXPECT_THAT(retried, ElementsAre(Refusal::kNotLeader, Refusal::kBusy, Refusal::kTransferring,
+                                   Refusal::kChangePending, Refusal::kNotReady, Refusal::kTimedOut,
+                                   Refusal::kSuperseded));
+}
+
 TEST(Printing, EveryResponseOutcomeAndErrorCanBePrinted) {
   Outcome done;
   done.status = OutcomeStatus::kDone;

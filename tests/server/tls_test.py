@@ -304,6 +304,14 @@ def test_the_address_of_a_peer_is_checked(pki):
                 member.wait_for_log("does not contain its address 127.0.0.1")
 
 
+def test_the_revocation_list_covers_a_separate_http_port(pki):
+    port, revoked = free_port(), pki.ca.issue("revoked")
+    with pki.running(*pki.own.flags(pki.ca), f"--client-crl-file={pki.ca.revoke(revoked)}",
+                     f"--listen-client-http-urls=https://127.0.0.1:{port}") as member:
+        assert [fetch(port, client_context(each))[0] for each in (revoked, pki.alice)] == [None, 200]
+        assert [bool(negotiate(member, client_context(each))) for each in (revoked, pki.alice)] == [False, True]
+
+
 def test_an_intermediate_ca_is_trusted_until_it_is_revoked(folder, pki):
     intermediate = pki.ca.issue("intermediate", is_ca=True)
     own = intermediate.issue("below", hosts=LOCAL)

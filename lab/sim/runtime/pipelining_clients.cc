@@ -81,6 +81,9 @@ void PipeliningClients::send(std::size_t machine) {
     if (std::exchange(commands_[number].outcome, outcome)) {
       report_.note(describe(number) + " has two outcomes");
     }
+    if (outcome.done() && std::exchange(last_done_[commands_[number].machine], number) > number) {
+      report_.note(describe(number) + " was reported after a later command");
+    }
   };
   if (!propose_(machine, Registers::command(sim::Act::kPut, "pipelined", value), conditions,
                 done)) {

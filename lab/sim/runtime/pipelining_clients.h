@@ -3,12 +3,14 @@
 //
 // - The commands of one client are applied in their order, and at most once.
 // - A command that is done is at the position of its outcome.
-// - A command that was refused or has failed is not applied.
+// - A command that was refused is not applied.
+// - The callbacks of the commands that are done run in order.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -60,7 +62,8 @@ class PipeliningClients {
   Propose propose_;
   RunReport& report_;
   Instant end_;
-  std::vector<SentCommand> commands_;  // by number
+  std::vector<SentCommand> commands_;             // by number
+  std::map<std::size_t, std::size_t> last_done_;  // by machine
 };
 
 }  // namespace quorate::simenv

@@ -152,6 +152,17 @@ TEST_F(NodeRepair, Rule11ACorruptLastEntryIsFoundAfterARestartWithoutWrites) {
   last_entry_rots(victim);
 }
 
+// The node crashes before it has written the empty batch that proves the last one durable.
+TEST_F(NodeRepair, Rule11DamageAtTheVeryEndOfTheLogIsReported) {
+  const std::string value(300, 'L');
+  put_until_done("last", value);
+  const std::size_t victim = leader();
+  machine(victim).crash(Survival::kAll);
+  damage_value(victim, value);
+  start(victim);
+  EXPECT_TRUE(noted("the end of the log is torn or damaged"));
+}
+
 // The damaged page still returns an error after each restart of the node.
 TEST_F(NodeRepair, Rule12AnUnreadableEntryIsFetchedFromAnotherMember) {
   write_some();

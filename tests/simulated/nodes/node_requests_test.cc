@@ -125,6 +125,7 @@ TEST_F(NodeRequests, ALeaderWithAFullDiskAppendsTheCommandsOfOtherMembers) {
   EXPECT_EQ(status_in(put(other_than(first), "a", "3", RequestRoute::kThroughLeader)),
             OutcomeStatus::kDone);
   EXPECT_TRUE(is_leader(first));
+  EXPECT_TRUE(world.run_until([&] { return !is_leader(first); }, 10s)) << "it must hand over";
 }
 
 TEST_F(NodeRequests, TheSizeOfTheCommandsThatWaitForALeaderIsLimited) {
