@@ -31,7 +31,7 @@ class WaitingRange {
  public:
   static constexpr const char* kName = "read-only range ";
 
-  explicit WaitingRange(const pb::RangeRequest& message) : message_(message) {}
+  explicit WaitingRange(pb::RangeRequest message) : message_(std::move(message)) {}
   [[nodiscard]] const pb::RangeRequest* parse() const { return &message_; }
   [[nodiscard]] static std::size_t parsed_bytes(const rpc::MessageLimits& /*limits*/) { return 0; }
 
