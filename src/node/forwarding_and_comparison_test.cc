@@ -142,10 +142,17 @@ TEST_F(TogetherTest, EachMemberRefusesACommandThatIsTooLong) {
   EXPECT_EQ(add(1).result, "2");
 }
 
-TEST_F(TogetherTest, TheLongestCommandIsAccepted) {
-  begin(1, [](NodeOptions&) {});
+TEST_F(TogetherTest, TheLongestCommandIsForwardedAndReplicated) {
+  begin(3, [](NodeOptions& options) { options.forward = true; });
+  pin_leader(1);
   const std::string longest = std::string(kMaxCommandBytes - 1, '0') + "1";
-  EXPECT_EQ(at_the_leader([&](Group group) { return group.propose(longest); }).result, "1");
+  for (const std::uint64_t id : {1, 2}) {
+    const Outcome outcome =
+        node(id).group().propose(longest, {.timeout = std::chrono::minutes{1}}).get();
+    ASSERT_TRUE(outcome.done()) << describe(outcome);
+    EXPECT_EQ(outcome.result, std::to_string(id));
+  }
+  EXPECT_EQ(total(3), 2);
 }
 
 TEST_F(TogetherTest, WithoutForwardingAFollowerRefuses) {
