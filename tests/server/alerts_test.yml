@@ -572,7 +572,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: quorate, instance: a, type: Put}
             exp_annotations:
-              summary: a answers Put requests slowly.
+              summary: a responds to Put requests slowly.
               runbook: docs/server/monitoring.md#quorateslowrequests
   - name: QuorateSlowRequests does not fire if only logins and a few puts are slow
     interval: 1m
