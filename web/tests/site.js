@@ -15,6 +15,7 @@ const server = spawn(PYTHON, ["-um", "http.server", "-b", "127.0.0.1", "-d", BUI
 const SITE = `${String(await once(server.stdout, "data")).match(/http:\S+\//)[0]}site`;
 
 await test("the search finds symptoms, flags and metrics, but no source code", async () => {
+  const misses = [];
   for (const [words, expected] of [
     ["a member is lost", "server/(troubleshooting|members).html"],
     ["member is out of memory", "server/troubleshooting.html"],
@@ -48,10 +49,14 @@ await test("the search finds symptoms, flags and metrics, but no source code", a
     await page.getByText("Type to start searching").waitFor({ state: "attached" });
     await page.getByPlaceholder("Search").fill(words);
     await page.keyboard.press("End"); // The theme searches when a key is released.
-    assert.match(await page.locator(".md-search-result__item").first().innerHTML(), new RegExp(expected));
+    const best = page.locator(".md-search-result__item").first();
+    if (!new RegExp(expected).test(await best.innerHTML())) {
+      misses.push(`"${words}" finds ${await best.getByRole("link").first().getAttribute("href")}`);
+    }
     assert.equal(await page.locator('.md-search-result a[href*="source/src/"]').count(), 0);
     await screenshot(page, "site-search");
   }
+  assert.deepEqual(misses, []);
 });
 
 await test("a linked source file can be read and downloaded", async () => {
