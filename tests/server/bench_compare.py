@@ -21,7 +21,8 @@ ROWS = [
     ("CPU time for a paginated 400 MB list, s", "pages", "cpu_s"),
     ("CPU time for the same list in one response, s", "list", "cpu_s"),
     ("restart of a member after `kill -9`, s", "restart", "took_s"),
-    ("failover: slowest write after `kill -9` of the leader, ms", "kill-leader", "max_ms"),
+    ("new leader after `kill -9` of the leader, s", "kill-leader", "took_s"),
+    ("slowest write during that failover, ms", "kill-leader", "max_ms"),
 ]
 
 
@@ -37,9 +38,10 @@ def steps_of(path):
 
 def main(paths):
     runs = [steps_of(path) for path in paths]
-    print("| | Quorate | etcd |\n|---|---|---|")
+    servers = list(dict.fromkeys(server for server, _ in runs[0]))
+    print("| |", " | ".join(servers), "|\n|---" + "|---" * len(servers) + "|")
     for title, step, figure in ROWS:
-        columns = [[run[server, step][figure] for run in runs] for server in ("quorate", "etcd")]
+        columns = [[run[server, step][figure] for run in runs] for server in servers]
         cells = [f"{number(median(values))} ({number(min(values))} to {number(max(values))})" for values in columns]
         print("|", " | ".join([title, *cells]), "|")
 
