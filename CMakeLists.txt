@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 
 # Reads the version from the public header. `quorate version` prints it.
 file(STRINGS include/quorate/version.h version REGEX "kHeaderVersion\\{")

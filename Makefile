@@ -3,7 +3,6 @@
 .DEFAULT_GOAL := help
 .PHONY: help setup demo counter build run play docs test release clean
 MAKEFLAGS += --no-print-directory
-export MAKE_GOAL = $(MAKECMDGOALS)
 
 # Says how long a command takes that needs these minutes of CPU time.
 duration = jobs=$$(scripts/jobs 2>/dev/null) && \
@@ -11,7 +10,7 @@ duration = jobs=$$(scripts/jobs 2>/dev/null) && \
 
 help:
 	@echo "Quorate: Raft in C++, as a library and as an etcd-compatible server."
-	@echo "On Debian and Ubuntu, these commands install the packages that they need."
+	@echo "On Debian and Ubuntu, these commands install the libraries that they need. You need GCC 16 and CMake 4.4."
 	@echo
 	@echo "  make demo    simulate an election, writes and a failover, and run our port of the MIT 6.5840 tests"
 	@echo "  make play    build the playground and open it in a browser"

@@ -1,6 +1,6 @@
 # The documentation site. `make docs` builds it, and `mkdocs serve` then shows each change at once.
 site_name: Quorate
-site_description: Raft consensus in C++20, as a library and as an etcd-compatible server
+site_description: Raft consensus in C++23, as a library and as an etcd-compatible server
 repo_url: !ENV [REPOSITORY_URL, null]  # scripts/release sets it
 edit_uri: ""
 site_dir: build/site

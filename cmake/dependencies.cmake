@@ -23,6 +23,10 @@ endif()
 
 if(QUORATE_TOOLS AND QUORATE_SERVER)
   find_package(absl REQUIRED)
+  if(absl_VERSION VERSION_LESS 20250512)
+    # Older versions include <ciso646>, which contains a #warning in current standard libraries.
+    target_compile_options(absl::config INTERFACE -Wno-cpp)
+  endif()
   find_package(nlohmann_json REQUIRED)
   quorate_find_library(nghttp2 nghttp2/nghttp2.h)
   quorate_find_library(crypt crypt.h)

@@ -1,8 +1,17 @@
 # Compiler and linker flags. They apply only to Quorate's own targets, and not to a project that includes Quorate.
 
-set(CMAKE_CXX_STANDARD 20)
+# scripts/in-debian13 sets QUORATE_ANY_COMPILER, because the static binaries are built with Debian 13's own toolchain.
+set(oldest_GNU 16)
+set(oldest_Clang 22)
+if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS "${oldest_${CMAKE_CXX_COMPILER_ID}}" AND NOT "$ENV{QUORATE_ANY_COMPILER}")
+  message(FATAL_ERROR "Quorate needs GCC ${oldest_GNU} or Clang ${oldest_Clang}, but ${CMAKE_CXX_COMPILER} is version "
+                      "${CMAKE_CXX_COMPILER_VERSION}. Set CXX to a newer compiler and delete ${CMAKE_BINARY_DIR}/CMakeCache.txt.")
+endif()
+
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # Quorate has no C++ modules, and the scan would slow every build
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_COLOR_DIAGNOSTICS ON)
 
@@ -17,10 +26,6 @@ set(QUORATE_O1_MODULES "" CACHE STRING "Modules that are compiled with -O1, such
 set(QUORATE_TEST_FLAGS "" CACHE STRING "Additional compiler flags for the sources of unit tests, such as -O0")
 
 add_compile_options(-Wall -Wextra -Wconversion)
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
-  # GCC 12 wrongly reports overlapping copies in `"text" + string` (GCC bug 105651).
-  add_compile_options(-Wno-restrict)
-endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # GCC collects its garbage less often. This saves 10 % of the compile time, and needs 200 MB more memory.
   add_compile_options(--param=ggc-min-expand=300 --param=ggc-min-heapsize=262144)

@@ -31,7 +31,7 @@ function(quorate_library)
     # CMake reports an error for this feature if the including project does not enable C++.
     get_directory_property(speaks_cxx DIRECTORY "${CMAKE_SOURCE_DIR}" DEFINITION CMAKE_CXX_COMPILER_LOADED)
     if(PROJECT_IS_TOP_LEVEL OR speaks_cxx)
-      target_compile_features(quorate_${kind} INTERFACE cxx_std_20)
+      target_compile_features(quorate_${kind} INTERFACE cxx_std_23)
     endif()
     set_target_properties(quorate_${kind} PROPERTIES OUTPUT_NAME quorate EXPORT_NAME ${kind}
       LINKER_LANGUAGE CXX
@@ -145,10 +145,7 @@ function(quorate_examples)
     add_library(quorate_asio INTERFACE IMPORTED)
     target_include_directories(quorate_asio INTERFACE "${QUORATE_ASIO_INCLUDE}")
   endif()
-  set(needs_sqlite SQLite::SQLite3)
-  if(TARGET SQLite3::SQLite3)  # the name since CMake 4.3
-    set(needs_sqlite SQLite3::SQLite3)
-  endif()
+  set(needs_sqlite SQLite3::SQLite3)
   set(needs_shards RocksDB::rocksdb-shared)
   if(TARGET quorate_rocksdb)
     set(needs_shards quorate_rocksdb)
@@ -192,6 +189,6 @@ endfunction()
 function(quorate_uses_the_library target)
   target_link_libraries(${target} PRIVATE quorate::quorate)
   target_compile_options(${target} PRIVATE $<$<COMPILE_LANGUAGE:C>:-Wpedantic>)
-  set_target_properties(${target} PROPERTIES C_STANDARD 11 C_STANDARD_REQUIRED ON C_EXTENSIONS OFF
+  set_target_properties(${target} PROPERTIES C_STANDARD 23 C_STANDARD_REQUIRED ON C_EXTENSIONS OFF
     LINKER_LANGUAGE CXX RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
 endfunction()

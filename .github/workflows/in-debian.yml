@@ -6,9 +6,6 @@ on:
       command:
         required: true
         type: string
-      micromamba:
-        description: Whether the command needs programs from conda-forge
-        type: boolean
       artifact:
         description: A folder to upload after the command has succeeded
         type: string
@@ -32,11 +29,11 @@ jobs:
       - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09  # v5.1.0
         with:
           persist-credentials: false
-      - if: inputs.micromamba
-        uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462  # v2.0.7
+      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462  # v2.0.7
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - run: scripts/toolchain
       - run: make setup
       - run: ${{ inputs.command }}
       - if: inputs.artifact

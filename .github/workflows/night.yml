@@ -21,4 +21,3 @@ jobs:
     uses: ./.github/workflows/in-debian.yml
     with:
       command: ./dev test -L night ${{ matrix.steps }}
-      micromamba: true

@@ -24,9 +24,8 @@ jobs:
     uses: ./.github/workflows/in-debian.yml
     with:
       command: ./dev test -L release  # runs `make release` first
-      micromamba: true
-  # The tests run programs from npm and conda-forge. So the published files come from a job that runs nothing but the
-  # build, and that starts when the tests can no longer replace its artifact.
+  # The tests run many programs from npm and conda-forge. So the published files come from a job that runs nothing but
+  # the toolchain and the build, and that starts when the tests can no longer replace its artifact.
   build:
     needs: [variables, test, files]
     uses: ./.github/workflows/in-debian.yml

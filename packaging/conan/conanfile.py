@@ -46,7 +46,7 @@ class Quorate(ConanFile):
     def validate(self):
         if self.settings.os != "Linux":
             raise ConanInvalidConfiguration("Quorate runs only on Linux")
-        check_min_cppstd(self, 20)
+        check_min_cppstd(self, 23)
 
     def layout(self):
         cmake_layout(self)

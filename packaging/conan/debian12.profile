@@ -2,7 +2,7 @@
 include(default)
 
 [settings]
-compiler.cppstd=20
+compiler.cppstd=23
 
 [platform_requires]
 openssl/3.0

@@ -18,7 +18,7 @@ LICENSES = {
     "jemalloc": "BSD-2-Clause",
     "libxcrypt": "LGPL-2.1-or-later",
     "libzstd": "BSD-3-Clause",
-    "llvm-toolchain-19": "Apache-2.0 WITH LLVM-exception",
+    "llvm-toolchain-22": "Apache-2.0 WITH LLVM-exception",
     "lz4": "BSD-2-Clause",
     "mkdocs-material": "MIT",
     "nghttp2": "MIT",

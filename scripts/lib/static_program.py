@@ -78,7 +78,7 @@ class StaticProgram:
         flags = [word for word in words if word.startswith(("-f", "-m", "-D", "-O"))]
         for source in sources:
             run(IN_DEBIAN13, "ccache", f"{self.triplet}-g++", f"--sysroot={self.sysroot.root}", f"-ffile-prefix-map={ROOT}/=",
-                *flags, "-std=c++20", "-w", "-D_FORTIFY_SOURCE=2",
+                *flags, "-std=c++23", "-w", "-D_FORTIFY_SOURCE=2",
                 "-ffunction-sections", "-fdata-sections", "-c", source, cwd=self.inputs)
 
     def link(self):

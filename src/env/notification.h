@@ -34,7 +34,7 @@ class Awaited {
     return [arrived = arrived_, stored = value_](Value value) {
       stored->emplace(std::move(value));
       // The waiting thread may destroy this callback as soon as it wakes up.
-      std::shared_ptr<Notification> { arrived } -> notify();
+      std::shared_ptr<Notification>{arrived}->notify();
     };
   }
   // Blocks until the value has arrived, and returns it.

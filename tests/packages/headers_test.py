@@ -10,7 +10,7 @@ import pytest
 from harness import ROOT, output_of, run
 from harness.examples import BUILD, build_tool
 
-COMPILER = ("g++", "-std=c++20", f"-I{ROOT}/include")
+COMPILER = ("g++", "-std=c++23", f"-I{ROOT}/include")
 
 
 @pytest.mark.parametrize("name, included", [("mistakes.cc", "client.h"), ("testing_mistakes.cc", "testing.h")])

@@ -11,7 +11,7 @@ import pytest
 from harness import ROOT, TIMEOUT, background, output_of, run, until
 
 STEPS = """
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(steps LANGUAGES NONE)
 enable_testing()
 foreach(name IN ITEMS first second third)
@@ -118,7 +118,7 @@ def test_a_second_night_in_the_same_checkout_is_refused(night, folder):
 @pytest.mark.parametrize("result, code", [("largest - 1", 0), ("largest + 1", 1)])
 def test_a_report_of_a_sanitizer_fails_a_step_that_ignores_the_process(folder, result, code):
     source = f"int main() {{ volatile int largest = 0x7fffffff; return {result}; }}"
-    output_of("clang++-19", "-fsanitize=undefined", "-o", folder / "member", "-x", "c++", "-", input=source)
+    output_of("clang++-22", "-fsanitize=undefined", "-o", folder / "member", "-x", "c++", "-", input=source)
     done = run(ROOT / "scripts/with-sanitizer-reports", "sh", "-c", "./member || true", cwd=folder)
     assert (done.returncode, done.stdout.count("signed integer overflow:")) == (code, code)
 

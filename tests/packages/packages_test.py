@@ -143,7 +143,7 @@ def test_find_package_without_cxx(folder, installed):
 def test_pkg_config_for_tests(folder, libraries):
     binary = folder / "consumer_test"
     flags = pkg_config(libraries, "--cflags", "--libs", package="quorate-testing")
-    build_tool("c++", "-std=c++20", HERE / "consumer_test.cc", "-o", binary, *flags)
+    build_tool("c++", "-std=c++23", HERE / "consumer_test.cc", "-o", binary, *flags)
     simulates(folder, binary)
 
 
@@ -154,7 +154,7 @@ def test_the_library_contains_no_test_code(libraries):
 
 def test_pkg_config(folder, libraries):
     assert pkg_config(libraries, "--modversion") == [VERSION]
-    shared, static = linked(folder, libraries, ("c++", "-std=c++20"), "consumer.cc")
+    shared, static = linked(folder, libraries, ("c++", "-std=c++23"), "consumer.cc")
     works(folder, shared, LD_LIBRARY_PATH=libraries)
     works(folder, static)
 
@@ -213,7 +213,7 @@ def test_each_installed_header_compiles_alone(installed):
 
     def alone(header):
         source = f'#include "quorate/{header}"\n'
-        language = ("c", "-std=c11") if header == "c.h" or header.startswith("c/") else ("c++", "-std=c++20")
+        language = ("c", "-std=c11") if header == "c.h" or header.startswith("c/") else ("c++", "-std=c++23")
         return subprocess.run(["c++", "-x", *language, "-Wall", "-Wextra", "-Wconversion", "-Wpedantic", "-Werror",
                                "-fsyntax-only", f"-I{include}", "-"], input=source, capture_output=True, text=True)
 
@@ -227,7 +227,7 @@ def test_the_error_for_an_older_standard_names_the_flag(installed):
         done = subprocess.run(["c++", "-std=c++17", "-fsyntax-only", f"-I{installed}/include", "-x", "c++", "-"],
                               input=f"#include <quorate/{header}>\n", capture_output=True, text=True)
         said = [line for line in done.stderr.splitlines() if "error:" in line]
-        assert "add -std=c++20" in said[0]
+        assert "add -std=c++23" in said[0]
         assert len(said) == 2, "too many errors hide the important one"
 
 

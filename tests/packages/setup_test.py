@@ -10,10 +10,10 @@ from harness import ROOT, run
 UBUNTU = "ID=ubuntu\nID_LIKE=debian"
 
 
-def imitate(folder, command, files, programs=None, goal=""):
+def imitate(folder, command, files, programs=None):
     """Runs a command with replaced files, and with only the basic tools and these scripts in its PATH."""
     (folder / "bin").mkdir(exist_ok=True)
-    for name in "bash", "cat", "env", "grep", "mktemp", "rm", "sed", "dpkg", "uname":
+    for name in "bash", "cat", "env", "grep", "mktemp", "rm", "sed", "sort", "uname":
         if name not in (programs or {}):
             (folder / "bin" / name).symlink_to(shutil.which(name))
     for name, script in (programs or {}).items():
@@ -25,11 +25,12 @@ def imitate(folder, command, files, programs=None, goal=""):
         steps += [f"{'cp' if path.startswith('/sys') else 'mount --bind'} {folder / str(number)} {path}"]
     steps += [f"PATH={shlex.quote(str(folder / 'bin'))} exec {command}"]
     return run("unshare", "--map-root-user", "--mount", "sh", "-ec", "\n".join(steps),
-               cwd=ROOT, env={"QUORATE_JOBS": "", "MAKE_GOAL": goal})
+               cwd=ROOT, env={"QUORATE_JOBS": "", "CXX": "", "QUORATE_ANY_COMPILER": ""})
 
 
-def apt(folder, cmake="3.28.3-1build7"):
-    return {"dpkg-query": "exit 1", "apt-cache": f"echo '  Candidate: {cmake}'", "apt-get": f'echo "$@" >>{folder}/apt.log'}
+def apt(folder):
+    return {"dpkg-query": "exit 1", "apt-get": f'echo "$@" >>{folder}/apt.log',
+            "g++": "echo 16.1.0", "cmake": "echo cmake version 4.10.0", "node": "echo v26.0.0"}
 
 
 @pytest.mark.parametrize("release", ["ID=debian", UBUNTU, 'ID=linuxmint\nID_LIKE="ubuntu debian"'])
@@ -45,18 +46,33 @@ def test_the_demo_installs_no_library_of_the_server(folder):
     assert "libcli11-dev" in installed and "rocksdb" not in installed and "protobuf" not in installed
 
 
-def test_a_system_that_is_too_old_installs_nothing(folder):
-    done = imitate(folder, "scripts/setup build", {"/etc/os-release": UBUNTU}, apt(folder, cmake="3.22.1-1ubuntu1"), "run")
-    assert done.returncode == 1 and "docker run" in done.stderr
-    assert "install" not in (folder / "apt.log").read_text()
+@pytest.mark.parametrize("tool, script, complaint", [
+    ("g++", "echo 12.2.0", "GCC 16"), ("g++", "exit 127", "GCC 16"),
+    ("cmake", "echo cmake version 4.3.9", "CMake 4.4"), ("node", "echo v18.20.4", "Node.js 26")])
+def test_a_system_with_an_old_tool_installs_nothing(folder, tool, script, complaint):
+    done = imitate(folder, "scripts/setup build checks", {"/etc/os-release": UBUNTU}, apt(folder) | {tool: script})
+    assert done.returncode == 1 and f"needs {complaint} or later" in done.stderr and "scripts/toolchain" in done.stderr
+    assert not (folder / "apt.log").exists()
 
 
-@pytest.mark.parametrize("release, goal, groups, command", [
-    ("ID=fedora", "run", "build", "sudo dnf install"), ("ID=manjaro\nID_LIKE=arch", "run", "build", "sudo pacman"),
-    ("ID=alpine", "run", "build", "make run'"), ("ID=fedora", "test", "build test", "make test'"),
-    ("ID=fedora", "docs", "docs wasm", "devcontainer up")])
-def test_another_linux_gets_one_command(folder, release, goal, groups, command):
-    done = imitate(folder, f"scripts/setup {groups}", {"/etc/os-release": release}, goal=goal)
+def test_only_contributors_need_node(folder):
+    done = imitate(folder, "scripts/setup build test", {"/etc/os-release": UBUNTU}, apt(folder) | {"node": "exit 127"})
+    assert done.returncode == 0, done.stderr
+
+
+def test_cmake_refuses_an_old_compiler(folder):
+    compiler = folder / "g++"
+    compiler.write_text('#!/bin/sh\nexec g++ -U__GNUC__ -D__GNUC__=15 "$@"\n')
+    compiler.chmod(0o755)
+    done = run("cmake", "-S", ROOT, "-B", folder / "build", f"-DCMAKE_CXX_COMPILER={compiler}", env={"QUORATE_ANY_COMPILER": ""})
+    assert done.returncode == 1 and "Quorate needs GCC 16" in done.stderr
+
+
+@pytest.mark.parametrize("release, groups, command", [
+    ("ID=fedora", "build", "sudo dnf install"), ("ID=manjaro\nID_LIKE=arch", "build", "sudo pacman"),
+    ("ID=alpine", "build", "devcontainer up"), ("ID=fedora", "build test", "devcontainer up")])
+def test_another_linux_gets_one_command(folder, release, groups, command):
+    done = imitate(folder, f"scripts/setup {groups}", {"/etc/os-release": release})
     assert done.returncode == 1 and command in done.stderr.splitlines()[1] and "scripts/setup" not in done.stderr
 
 

@@ -198,7 +198,7 @@ def test_programs_compile_with_the_library(debian):
     run("cd /src; PATH=/bin cmake -S find_package -B build -DKIND=static; cmake --build build")
     assert "hello with" in run("/src/build/consumer /src/data 127.0.0.1:7000")
     assert "simulated hello" in run("/src/build/consumer_test /src/scratch")
-    run("cd /src; g++ -std=c++20 consumer_test.cc $(pkg-config --cflags --libs quorate-testing); ./a.out scratch")
+    run("cd /src; g++ -std=c++23 consumer_test.cc $(pkg-config --cflags --libs quorate-testing); ./a.out scratch")
 
 
 def test_the_lab_simulates_and_serves_the_playground(request, debian):

@@ -1,6 +1,6 @@
 # The steps of `make test` (label user), the other steps of CI (ci) and the nightly tests (night) as tests of ctest.
 # `./dev test battery` runs one of them. They are a separate project, because some steps are builds with their own tests.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(quorate_steps LANGUAGES NONE)
 enable_testing()
 

@@ -1,6 +1,6 @@
 // Internal: finds the fields of a struct, and checks whether they can be encoded (encoding.h).
 //
-// C++20 has no reflection. The number of fields of a plain struct is the largest number of values
+// C++23 has no reflection. The number of fields of a plain struct is the largest number of values
 // with which it can be initialized. A structured binding of this size then names the fields.
 #pragma once
 

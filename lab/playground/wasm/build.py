@@ -23,8 +23,8 @@ from excerpts import find_excerpts
 
 ROOT = Path(__file__).resolve().parents[3]
 TREE = Path("build/wasm")
-COMPILER = ["clang++-19", "--target=wasm32-wasi", "-Os"]
-COMPILE = ["-std=c++20", "-fno-rtti", "-w", "-I.", "-Isrc", "-Iinclude", "-include", "lab/playground/wasm/planted_bug.h"]
+COMPILER = ["clang++-22", "--target=wasm32-wasi", "-Os"]
+COMPILE = ["-std=c++23", "-fno-rtti", "-w", "-I.", "-Isrc", "-Iinclude", "-include", "lab/playground/wasm/planted_bug.h"]
 LINK = ["-mexec-model=reactor", "-Wl,--strip-all,--stack-first,-z,stack-size=262144"]
 # Each unit is compiled as one file.
 UNITS = {

@@ -1,5 +1,5 @@
 # A project that has Quorate's sources in a subfolder. Here, they are those of this checkout.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(consumer LANGUAGES CXX)
 include(../unchanged.cmake)
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")  # has files with the same names as Quorate's cmake/

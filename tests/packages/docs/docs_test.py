@@ -141,7 +141,7 @@ def test_cxx(home, addresses, prometheus):
                 text = text.replace(f"10.0.0.{member}:4001", address)
                 text = text.replace(f"10.0.0.{member}:5001", addresses[-member])  # client ports
             (home / name).write_text(f'#line {line} "{page}"\n{text}')
-    build_tool("c++", "-std=c++20", "-Wall", "-Wextra", f"-I{ROOT}/include", f"-I{home}", HERE / "pages.cc",
+    build_tool("c++", "-std=c++23", "-Wall", "-Wextra", f"-I{ROOT}/include", f"-I{home}", HERE / "pages.cc",
                "-o", home / "pages", *LIBRARIES)
     output_of(home / "pages", *addresses, cwd=home, timeout=None)
     output_of("sh", "-c", "promtool check metrics < metrics", cwd=home)

@@ -1,5 +1,5 @@
 # A project that uses FetchContent. Here, the source is this checkout, so nothing is downloaded.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(consumer LANGUAGES CXX)
 include(../unchanged.cmake)
 include(FetchContent)

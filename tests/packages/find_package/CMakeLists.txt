@@ -1,5 +1,5 @@
 # A project that uses the installed package. KIND is static or shared.
-cmake_minimum_required(VERSION 3.18)
+cmake_minimum_required(VERSION 4.4)
 project(consumer LANGUAGES CXX)
 find_package(quorate 0.1 CONFIG REQUIRED COMPONENTS ${KIND} testing)
 add_executable(consumer ../consumer.cc)
