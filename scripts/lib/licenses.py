@@ -100,6 +100,12 @@ class Sbom:
                  licenseConcluded=license_of(package), sourceInfo=f"built package from: {package.source} {package.source_version}",
                  externalRefs=[dict(referenceCategory="PACKAGE-MANAGER", referenceType="purl", referenceLocator=purl)])
 
+    def add_libstdcxx(self, parent, version):
+        """Records that a file contains the libstdc++ of a GCC that doesn't come from Debian."""
+        self.add(parent, "CONTAINS", f"libstdcxx-{version}", name="libstdc++", versionInfo=version,
+                 supplier="Organization: Free Software Foundation", licenseConcluded=LICENSES["gcc-14"],
+                 sourceInfo=f"built package from: gcc {version}")
+
     def text(self, created):
         return json.dumps(indent=1, obj=dict(
             spdxVersion="SPDX-2.3", dataLicense="CC0-1.0", SPDXID="SPDXRef-DOCUMENT", name=f"quorate-{self.version}",

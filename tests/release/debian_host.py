@@ -11,7 +11,7 @@ from pathlib import Path
 
 from harness import ROOT, output_of, until
 
-TOOLS = "systemd,dbus,etcd-server,etcd-client,g++,cmake,make,pkgconf,curl,man-db,bash-completion,zsh"
+TOOLS = "systemd,dbus,etcd-server,etcd-client,gcc,libc6-dev,make,pkgconf,curl,man-db,bash-completion,zsh"
 ENVIRONMENT = ("PATH=/usr/local/bin:/usr/sbin:/usr/bin", "LANG=C.UTF-8", "DEBIAN_FRONTEND=noninteractive")
 run_slow = functools.partial(output_of, timeout=1200)
 
@@ -52,6 +52,14 @@ class DebianHost(ExitStack):
         until(lambda: container.poll() is not None or b"Multi-User System" in log.read_bytes())
         assert container.poll() is None, log.read_text()
         self.init = output_of("pgrep", "--parent", str(container.pid))
+
+    def install_toolchain(self):
+        """Runs scripts/toolchain with the network of this machine."""
+        shutil.copy(ROOT / "scripts/toolchain", self.root / "root")
+        shutil.copy(shutil.which("micromamba"), self.root / "usr/local/bin")
+        (self.root / "etc/ssl/certs").mkdir(parents=True, exist_ok=True)
+        shutil.copy("/etc/ssl/certs/ca-certificates.crt", self.root / "etc/ssl/certs")
+        run_slow("env", "-i", *ENVIRONMENT, "HOME=/root", "nsenter", "--mount", "--pid", "--target", self.init, "/root/toolchain")
 
     def run(self, script):
         """Runs a script of bash as root, and returns its output. Raises an error if one of its commands fails."""

@@ -190,23 +190,25 @@ def test_the_examples_for_tls_and_a_password_work(member):
     assert "quorate_backup_lag_seconds" in run("curl -f 127.0.0.1:2382/metrics")
 
 
-def test_programs_compile_with_the_library(debian):
-    shutil.copytree(ROOT / "tests/packages", host.root / "src")
-    run("apt-get install -y /dist/libquorate*.deb")
-    assert "applied hello" in run("cd /src; gcc consumer.c $(pkg-config --cflags --libs quorate); ./a.out")
-    # With this PATH, CMake finds the package through the link /lib.
-    run("cd /src; PATH=/bin cmake -S find_package -B build -DKIND=static; cmake --build build")
-    assert "hello with" in run("/src/build/consumer /src/data 127.0.0.1:7000")
-    assert "simulated hello" in run("/src/build/consumer_test /src/scratch")
-    run("cd /src; g++ -std=c++23 consumer_test.cc $(pkg-config --cflags --libs quorate-testing); ./a.out scratch")
-
-
 def test_the_lab_simulates_and_serves_the_playground(request, debian):
     run("apt-get install -y /dist/quorate-lab_*.deb; quorate-lab sim --seed 4; man quorate-lab-play")
     run("systemd-run --unit play --uid nobody quorate-lab play --no-browser")
     request.addfinalizer(lambda: run("systemctl stop play"))
     assert "playground.wasm" in run("curl -f --retry 6 --retry-connrefused 127.0.0.1:8379")
     run("curl -f 127.0.0.1:8379/playground.wasm | cmp - /usr/share/quorate/playground.wasm")
+
+
+# This test comes last, because the others must run without the toolchain's libstdc++.
+def test_programs_compile_with_the_library(debian):
+    shutil.copytree(ROOT / "tests/packages", host.root / "src")
+    run("apt-get install -y /dist/libquorate*.deb")
+    assert "applied hello" in run("cd /src; gcc consumer.c $(pkg-config --cflags --libs quorate); ./a.out")
+    host.install_toolchain()
+    # With this PATH, CMake finds the package through the link /lib.
+    run("cd /src; PATH=/usr/local/bin:/bin cmake -S find_package -B build -DKIND=static; cmake --build build")
+    assert "hello with" in run("/src/build/consumer /src/data 127.0.0.1:7000")
+    assert "simulated hello" in run("/src/build/consumer_test /src/scratch")
+    run("cd /src; g++ -std=c++23 consumer_test.cc $(pkg-config --cflags --libs quorate-testing); ./a.out scratch")
 
 
 def test_lintian_reports_no_error_or_warning():
