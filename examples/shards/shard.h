@@ -77,7 +77,7 @@ class Shard : public quorate::StateMachine {
     rocksdb::WriteBatchWithIndex writes{rocksdb::BytewiseComparator(), 0, /*overwrite_key=*/true};
     for (const quorate::Command& command : batch) {
       const std::size_t space = command.payload.find(' ');
-      if (space == std::string::npos || command.payload.find('\n') != std::string::npos) {
+      if (space == std::string::npos || command.payload.contains('\n')) {
         results.push_back(quorate::Rejected{"write KEY TEXT, in one line"});
         continue;
       }

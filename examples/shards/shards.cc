@@ -68,11 +68,11 @@ std::string move_shard(const Group& shard, NodeId from, const Member& to, Change
     if (status->role != Role::kLeader) {
       return "this node does not lead the shard; retry the move on the leader";
     }
-    if (std::ranges::count(status->members, to.id, &Member::id) == 0) {
+    if (!std::ranges::contains(status->members, to.id, &Member::id)) {
       if (const Outcome added = shard.add(to).get(); !added.done()) {
         return describe(added);
       }
-    } else if (std::ranges::count(status->voters, to.id) > 0 && status->old_voters.empty()) {
+    } else if (std::ranges::contains(status->voters, to.id) && status->old_voters.empty()) {
       // The next change must wait until this one is committed. A read waits for exactly that.
       const auto applied = shard
                                .read([](const Shard&) { return true; }, ReadKind::kLocal,
@@ -81,7 +81,7 @@ std::string move_shard(const Group& shard, NodeId from, const Member& to, Change
       if (!applied) {
         return describe(applied.outcome);
       }
-      const bool is_moved = std::ranges::count(status->members, from, &Member::id) == 0;
+      const bool is_moved = !std::ranges::contains(status->members, from, &Member::id);
       return is_moved ? "ok" : text_of(shard.remove(from).get());
     }
   } while (changes.wait_until(deadline));

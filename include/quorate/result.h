@@ -96,25 +96,24 @@ class [[nodiscard]] Result {
   }
 
   // Returns the Result of `next(value)`, or this error.
-  auto and_then(auto&& next) const& { return and_then_of(*this, next); }
-  auto and_then(auto&& next) && { return and_then_of(std::move(*this), next); }
+  template <class Self>
+  auto and_then(this Self&& self, auto&& next) {
+    if constexpr (std::is_void_v<T>) {
+      return self ? next() : self.error();
+    } else {
+      return self ? next(*std::forward<Self>(self)) : self.error();
+    }
+  }
   // Returns a Result with `convert(value)`, or this error.
-  auto transform(auto&& convert) const& { return and_then(returning_result(convert)); }
-  auto transform(auto&& convert) && { return std::move(*this).and_then(returning_result(convert)); }
+  template <class Self>
+  auto transform(this Self&& self, auto&& convert) {
+    return std::forward<Self>(self).and_then(returning_result(convert));
+  }
 
  private:
   void expect_value() const {
     if (!has_value()) {
       fail_result(std::get_if<1>(&state_)->message);
-    }
-  }
-
-  template <class Self>
-  static auto and_then_of(Self&& self, auto& next) {
-    if constexpr (std::is_void_v<T>) {
-      return self ? next() : self.error();
-    } else {
-      return self ? next(*std::forward<Self>(self)) : self.error();
     }
   }
 

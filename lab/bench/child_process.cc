@@ -120,7 +120,7 @@ Result<std::unique_ptr<Child>> Child::start(const std::vector<std::string>& argu
                                          std::move(answers.value().read), interrupted}};
   answers.value().write = env::Descriptor{};
   const Instant end = env::read_clock() + kToStart;
-  while (std::ranges::find(child->news_, "ready") == child->news_.end()) {
+  while (!std::ranges::contains(child->news_, "ready")) {
     QUORATE_RETURN_IF_ERROR(child->read_some(end - env::read_clock()));
   }
   return child;

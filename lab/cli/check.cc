@@ -136,7 +136,7 @@ int check_one(const RandomCheck& check, std::uint64_t seed) {
 // Walks randomly from each seed (lab/explorer/random_walk.h). Returns the exit code of the
 // process.
 int check_randomly(const RandomCheck& check) {
-  const bool one = check.seeds.find("..") == std::string::npos;
+  const bool one = !check.seeds.contains("..");
   const auto range = parse_range(one ? check.seeds + ".." + check.seeds : check.seeds);
   if (!range) {
     std::fprintf(stderr,

@@ -57,7 +57,7 @@ const Program& lab_program() {
 int run_lab(int argc, char** argv) {
   const int position = argc > 2 && std::string_view{argv[1]} == "help" ? 2 : 1;
   const std::string_view name = position < argc ? argv[position] : "";
-  if (std::ranges::count(kServerCommands, name, &ServerCommand::name) == 0) {
+  if (!std::ranges::contains(kServerCommands, name, &ServerCommand::name)) {
     return main_with(lab_program(), argc, argv);
   }
   std::error_code ignored;

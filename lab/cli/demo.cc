@@ -112,7 +112,7 @@ class Demo {
   void tell(std::string_view scene, std::string_view event,
             fmt::format_string<const Arguments&...> sentence, const Arguments&... arguments) {
     const auto line = std::ranges::find_if(
-        trace_, [event](const Line& each) { return each.text.find(event) != std::string::npos; });
+        trace_, [event](const Line& each) { return each.text.contains(event); });
     is_complete_ = is_complete_ && line != trace_.end();
     const Duration time = line == trace_.end() ? now_ : line->time;
     fmt::print("{:<11}{:>4} ms  {}\n", scene, time.count() / 1000,
@@ -123,7 +123,7 @@ class Demo {
   [[nodiscard]] std::string who(std::string_view event) const {
     std::set<std::string> names;
     for (const Line& line : trace_) {
-      if (line.text.find(event) != std::string::npos) {
+      if (line.text.contains(event)) {
         names.insert(line.text.substr(1, line.text.find(' ') - 1));
       }
     }

@@ -50,7 +50,7 @@ Result<TraceKind> add_trace_file(TimelinePage& page, const std::string& path, st
     }
   }
   if (valid == 0) {
-    if (other_lines.find(R"("raft")") == std::string::npos) {
+    if (!other_lines.contains(R"("raft")")) {
       return invalid(path + " contains no trace" + kWhichFiles);
     }
     page.add_output(path, std::move(other_lines));

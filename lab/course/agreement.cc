@@ -143,7 +143,7 @@ Task<bool> concurrent_starts_in_one_term(Tester& t, Peer leader) {
     applied.push_back(waited.command.value_or(Command{0}));
   }
   for (std::uint64_t client = 0; client < kClients; ++client) {
-    t.expect(std::ranges::find(applied, Command{100 + client}) != applied.end(),
+    t.expect(std::ranges::contains(applied, Command{100 + client}),
              "command " + std::to_string(100 + client) + " was accepted and is not in the log");
   }
   co_return true;

@@ -43,7 +43,7 @@ std::vector<Scenario> select_scenarios(std::string_view filter) {
     if (name == wanted) {
       exact.push_back(scenario);
     }
-    if (name.find(wanted) != std::string::npos) {
+    if (name.contains(wanted)) {
       holding.push_back(scenario);
     }
   }

@@ -7,10 +7,6 @@
 // A task runs only when it is awaited or started. An exception in it reaches the coroutine that
 // awaits it. Destroying a task destroys its coroutine, and all tasks for which that coroutine
 // waits.
-//
-// GCC 12 miscompiles temporaries with destructors that live across a co_await. So the parameters of
-// these coroutines are plain values (numbers, Command) or references to objects that outlive the
-// scenario, and `co_await f(x)` is a whole statement or initializer.
 #pragma once
 
 #include <coroutine>

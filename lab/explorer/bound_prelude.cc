@@ -76,7 +76,7 @@ class Prelude {
   std::optional<Step> next_step(const std::vector<NodeId>& among) const {
     const CoreCluster& cluster = prepared_.cluster;
     const auto takes_part = [&](NodeId id) {
-      return cluster.up(id) && std::ranges::find(among, id) != among.end();
+      return cluster.up(id) && std::ranges::contains(among, id);
     };
     for (const NodeId id : among) {
       if (cluster.up(id) && cluster.outstanding_writes(id) > 0) {

@@ -9,10 +9,6 @@
 namespace quorate::sim {
 namespace {
 
-bool holds(const std::vector<NodeId>& ids, NodeId id) {
-  return std::ranges::find(ids, id) != ids.end();
-}
-
 bool names(const Action& action, NodeId node) {
   return std::visit(
       [node](const auto& what) {
@@ -47,7 +43,7 @@ bool leads(const CoreCluster& cluster, NodeId node) {
 
 bool BoundedCluster::may(EventKind event_kind, const std::vector<NodeId>& among,
                          NodeId node) const {
-  return budget_.allows(event_kind) && (among.empty() || holds(among, node));
+  return budget_.allows(event_kind) && (among.empty() || std::ranges::contains(among, node));
 }
 
 // Returns an id that depends only on the kind of the request and on the remaining budget. So the

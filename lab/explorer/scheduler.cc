@@ -8,10 +8,6 @@ namespace {
 
 constexpr int kMaxStepsToRest = 20'000;
 
-bool among(const std::vector<NodeId>& nodes, NodeId node) {
-  return std::ranges::find(nodes, node) != nodes.end();
-}
-
 bool any_matches(const std::vector<Filter>& filters, const Message& message) {
   return std::ranges::any_of(filters,
                              [&](const Filter& filter) { return filter.matches(message); });
@@ -40,8 +36,8 @@ bool Scheduler::stabilize() {
 
 bool Scheduler::finish_one() {
   for (const NodeId node : cluster_.nodes()) {
-    if (!cluster_.up(node) || among(disturbances_.hanging, node) ||
-        among(disturbances_.paused, node)) {
+    if (!cluster_.up(node) || std::ranges::contains(disturbances_.hanging, node) ||
+        std::ranges::contains(disturbances_.paused, node)) {
       continue;
     }
     if (cluster_.outstanding_writes(node) > 0) {
@@ -61,7 +57,8 @@ bool Scheduler::finish_one() {
 bool Scheduler::deliver_one() {
   for (const InFlight& message : cluster_.in_flight()) {
     const NodeId to = message.message.to;
-    if (any_matches(disturbances_.holds, message.message) || among(disturbances_.paused, to)) {
+    if (any_matches(disturbances_.holds, message.message) ||
+        std::ranges::contains(disturbances_.paused, to)) {
       continue;
     }
     const bool lost = any_matches(disturbances_.cuts, message.message) || !cluster_.up(to);
@@ -92,7 +89,7 @@ bool Scheduler::run(Duration duration, const OnTime& on_time) {
     for (std::size_t n = 0; n < began_.size(); ++n) {
       const NodeId node = cluster_.nodes()[n];
       const Instant wake_at = cluster_.wake_at(node);
-      if (!among(disturbances_.paused, node) && wake_at != kNever &&
+      if (!std::ranges::contains(disturbances_.paused, node) && wake_at != kNever &&
           wake_at - began_[n] < soonest) {
         soonest = wake_at - began_[n];
         next = node;
@@ -111,7 +108,8 @@ bool Scheduler::run(Duration duration, const OnTime& on_time) {
   for (std::size_t n = 0; n < began_.size() && !cluster_.violation(); ++n) {
     const NodeId node = cluster_.nodes()[n];
     const Duration behind = began_[n] + duration - cluster_.clock(node);
-    if (cluster_.up(node) && !among(disturbances_.paused, node) && behind > Duration{0}) {
+    if (cluster_.up(node) && !std::ranges::contains(disturbances_.paused, node) &&
+        behind > Duration{0}) {
       cluster_.apply({{}, Advance{node, behind}});
     }
   }
@@ -124,13 +122,9 @@ namespace {
 // The ids of check_agreement()'s requests begin here, above the ids of all clients.
 constexpr std::uint64_t kFirstRequest = std::uint64_t{1} << 60U;
 
-bool contains(const std::vector<NodeId>& nodes, NodeId node) {
-  return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
-}
-
 bool majority(const std::vector<NodeId>& voters, const std::vector<NodeId>& nodes) {
   const auto in = std::count_if(voters.begin(), voters.end(),
-                                [&](NodeId node) { return contains(nodes, node); });
+                                [&](NodeId node) { return std::ranges::contains(nodes, node); });
   return voters.empty() || 2 * static_cast<std::size_t>(in) > voters.size();
 }
 
@@ -169,7 +163,7 @@ std::vector<Configuration> known_configurations(const CoreCluster& cluster) {
 // Starts and wakes `nodes`, and stops all others.
 void start_only(CoreCluster& cluster, const std::vector<NodeId>& nodes) {
   for (const NodeId node : cluster.nodes()) {
-    if (!contains(nodes, node)) {
+    if (!std::ranges::contains(nodes, node)) {
       cluster.apply({{}, Crash{node, 0}});
     } else if (!cluster.up(node)) {
       cluster.apply({{}, Restart{node}});
@@ -209,7 +203,7 @@ std::optional<std::string> what_is_missing(const CoreCluster& cluster,
     return "the leader has not committed all of its log: " + describe(led);
   }
   for (const NodeId node : cluster.raft(leader).configuration().members()) {
-    if (!contains(nodes, node)) {
+    if (!std::ranges::contains(nodes, node)) {
       continue;
     }
     if (!cluster.up(node)) {
@@ -258,7 +252,7 @@ std::optional<std::string> check_agreement(CoreCluster cluster, const std::vecto
   // quiescent, and no other node would wake it.
   Disturbances others;
   for (const NodeId node : cluster.nodes()) {
-    if (!contains(nodes, node)) {
+    if (!std::ranges::contains(nodes, node)) {
       others.cuts.push_back({node, kNoNode, {}});
     }
   }

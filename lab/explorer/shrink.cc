@@ -56,7 +56,7 @@ Result<std::vector<NodeId>> parse_nodes(std::string_view words, const std::vecto
   while (!words.empty()) {
     const std::size_t end = std::min(words.find(' '), words.size());
     const auto number = parse_number(words.substr(0, end));
-    if (!number || std::ranges::find(known, NodeId{*number}) == known.end()) {
+    if (!number || !std::ranges::contains(known, NodeId{*number})) {
       return invalid("'" + std::string{words.substr(0, end)} + "' is not the number of a node");
     }
     nodes.emplace_back(*number);

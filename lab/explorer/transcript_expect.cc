@@ -226,7 +226,7 @@ std::optional<std::string> TranscriptRunner::unmet_violation(const Words& words)
   if (!violation) {
     return "there is no violation";
   }
-  return violation->find(wanted) != std::string::npos ? Unmet{} : "it is: " + *violation;
+  return violation->contains(wanted) ? Unmet{} : "it is: " + *violation;
 }
 
 }  // namespace quorate::sim

@@ -114,7 +114,7 @@ bool set(CoreCluster::Setup& setup, std::string_view name, std::string_view valu
   }
   if (name == "witness") {
     setup.witness = NodeId{parse_number(value).value_or(0)};
-    return std::ranges::count(setup.nodes, setup.witness) > 0;
+    return std::ranges::contains(setup.nodes, setup.witness);
   }
   for (const SetupField& field : kSetupFields) {
     if (field.name == name) {

@@ -356,7 +356,7 @@ void TranscriptRunner::reject_syntax(const std::string& why) {
 }
 
 bool TranscriptRunner::knows(NodeId node) const {
-  return std::ranges::find(cluster_.nodes(), node) != cluster_.nodes().end();
+  return std::ranges::contains(cluster_.nodes(), node);
 }
 
 std::optional<NodeId> TranscriptRunner::node_of(std::string_view word) {

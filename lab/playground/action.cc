@@ -43,10 +43,10 @@ Result<UserAction> parse_action(std::string_view text) {
   const std::string_view verb = take_word(rest);
   const NodeId node = node_of(take_word(rest));
   // The options of steps are not allowed, because `bytes=` could exhaust the memory.
-  if (node == kNoNode || text.size() > kMaxAction || text.find('=') != std::string_view::npos) {
+  if (node == kNoNode || text.size() > kMaxAction || text.contains('=')) {
     return unknown;
   }
-  if (std::ranges::find(kVerbsOfSteps, verb) != kVerbsOfSteps.end()) {
+  if (std::ranges::contains(kVerbsOfSteps, verb)) {
     const Result<sim::Step> step = sim::parse_step(text);
     if (!step) {
       return step.error();

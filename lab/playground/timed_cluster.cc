@@ -254,7 +254,7 @@ void TimedCluster::set_fault(const SetFault& change, JsonArray& records) {
 }
 
 bool TimedCluster::has_fault(Fault::Kind kind, NodeId node, NodeId peer) const {
-  return std::ranges::find(faults_, Fault{kind, node, peer}) != faults_.end();
+  return std::ranges::contains(faults_, Fault{kind, node, peer});
 }
 
 bool TimedCluster::has_link_fault(Fault::Kind kind, const Message& message) const {

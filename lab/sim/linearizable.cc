@@ -245,7 +245,7 @@ void remove_invisible(std::vector<const Operation*>& operations) {
   std::erase_if(operations, [&results](const Operation* operation) {
     return operation->back == kNever &&
            std::ranges::none_of(results, [operation](std::string_view result) {
-             return result.find(operation->argument) != std::string_view::npos;
+             return result.contains(operation->argument);
            });
   });
 }

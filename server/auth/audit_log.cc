@@ -67,7 +67,7 @@ void redact(Message& message, std::vector<const Message*>& all) {
   std::vector<const FieldDescriptor*> fields;
   reflection.ListFields(message, &fields);
   for (const FieldDescriptor* field : fields) {
-    if (std::ranges::find(kHidden, field->name()) != kHidden.end()) {
+    if (std::ranges::contains(kHidden, field->name())) {
       reflection.ClearField(&message, field);
     } else if (field->is_packable()) {
       while (reflection.FieldSize(message, field) > kMaxNumbersInList) {

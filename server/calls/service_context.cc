@@ -111,7 +111,7 @@ void move_leadership(ServiceContext& context, NodeId target,
       return;
     }
     const auto& voters = raft_status->configuration.voters;
-    if (std::ranges::find(voters, target) == voters.end()) {
+    if (!std::ranges::contains(voters, target)) {
       done(status_of(fault::kBadTransferee));
       return;
     }

@@ -70,8 +70,7 @@ Result<tls::KeyPair> find_or_create_ca(const std::string& directory) {
 int create(const CreateArguments& words) {
   const std::string& name = words.request.common_name;
   const std::string path = fmt::format("{}/{}", words.directory, name);
-  if (name == "ca" || name.find('/') != std::string::npos ||
-      std::filesystem::exists(path + ".pem")) {
+  if (name == "ca" || name.contains('/') || std::filesystem::exists(path + ".pem")) {
     return print_error(
         "quorate cert",
         invalid(fmt::format(

@@ -194,7 +194,7 @@ void warn_of_weak_protection(Logger& log, const ServeOptions& options, const Ser
   };
   if (own && peer.client_certificate.empty() &&
       (!peer.allowed_common_names.empty() || !peer.allowed_hosts.empty()) &&
-      std::ranges::count(peer.allowed_common_names, own->common_name) == 0 &&
+      !std::ranges::contains(peer.allowed_common_names, own->common_name) &&
       std::ranges::none_of(peer.allowed_hosts, has_host)) {
     log.warn(
         "the peer certificate contains none of the names that this member allows for members, so "

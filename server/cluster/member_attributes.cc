@@ -98,7 +98,7 @@ std::vector<etcdserverpb::Member> members_of(const Status& status,
       *member.mutable_peerurls() = {peer_urls.begin(), peer_urls.end()};
     }
     *member.mutable_clienturls() = {attributes.client_urls.begin(), attributes.client_urls.end()};
-    member.set_islearner(std::ranges::count(learners, id) > 0);
+    member.set_islearner(std::ranges::contains(learners, id));
     all.push_back(std::move(member));
   }
   std::ranges::sort(all, {}, [](const auto& member) { return member.id(); });

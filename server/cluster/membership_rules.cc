@@ -47,7 +47,7 @@ Result<MembershipView> view_of(const Configuration& now) {
   view.members = std::move(*members);
   view.learners = permanent_learners(view.configuration, view.members);
   for (const NodeId id : view.configuration.members()) {
-    if (std::ranges::count(view.learners, id) == 0) {
+    if (!std::ranges::contains(view.learners, id)) {
       view.voters.push_back(id);
     }
   }
@@ -92,7 +92,7 @@ std::optional<Fault> check_quorum_to_add(bool as_voter, const MembershipView& vi
 
 std::optional<Fault> check_quorum_to_remove(NodeId id, const MembershipView& view,
                                             const LeaderView& with) {
-  if (std::ranges::count(view.learners, id) > 0) {
+  if (std::ranges::contains(view.learners, id)) {
     return std::nullopt;
   }
   std::vector<NodeId> others = view.voters;
@@ -103,7 +103,7 @@ std::optional<Fault> check_quorum_to_remove(NodeId id, const MembershipView& vie
   // The current quorum does not contain a member that is down or still catching up. So removing
   // such a member is safe.
   const std::vector<NodeId>& deciding = view.configuration.voters;
-  if (is_down(with, id) || std::ranges::count(deciding, id) == 0) {
+  if (is_down(with, id) || !std::ranges::contains(deciding, id)) {
     return std::nullopt;
   }
   const auto active = static_cast<std::size_t>(
@@ -135,7 +135,7 @@ bool is_taken(const std::vector<env::Address>& addresses, NodeId by_another_than
               const Members& members) {
   return std::ranges::any_of(members.all(), [&](const Location& member) {
     const auto known = [&](const env::Address& address) {
-      return address == member.address || std::ranges::count(member.others, address) > 0;
+      return address == member.address || std::ranges::contains(member.others, address);
     };
     return member.id != by_another_than && std::ranges::any_of(addresses, known);
   });
@@ -153,7 +153,7 @@ void make_voter(NodeId id, Configuration& configuration) {
 // that runs. A learner could not be promoted without a leader.
 void promote_if_quorum_stays(MembershipView& view, const LeaderView& with) {
   std::vector<NodeId> waiting = view.configuration.learners;
-  std::erase_if(waiting, [&](NodeId id) { return std::ranges::count(view.learners, id) > 0; });
+  std::erase_if(waiting, [&](NodeId id) { return std::ranges::contains(view.learners, id); });
   if (view.configuration.voters.size() % 2 == 0 && !waiting.empty()) {
     make_voter(std::ranges::min(waiting, {}, [&](NodeId id) { return is_down(with, id); }),
                view.configuration);
@@ -236,7 +236,7 @@ ChangeDecision promote(const MemberChange& change, MembershipView view, const Le
   if (const auto fault = check_learner(change.id, view, with)) {
     return refused_for(*fault);
   }
-  if (std::ranges::count(view.learners, change.id) == 0) {
+  if (!std::ranges::contains(view.learners, change.id)) {
     return refused_for(fault::kNotALearner);
   }
   make_voter(change.id, view.configuration);
@@ -253,7 +253,7 @@ std::vector<env::Address> all_addresses(const Location& member) {
 
 bool was_at_any_of(const Departure& departure, const std::vector<env::Address>& addresses) {
   return std::ranges::any_of(addresses, [&](const env::Address& address) {
-    return std::ranges::count(departure.addresses, describe(address)) > 0;
+    return std::ranges::contains(departure.addresses, describe(address));
   });
 }
 

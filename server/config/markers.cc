@@ -16,7 +16,7 @@ bool is_marker(const std::string& name) {
   constexpr std::array kNames{marker::kRemoved,     marker::kSecondCluster, marker::kRestoredAlone,
                               marker::kIgnoreForce, marker::kStoreFault,    marker::kStoreDisputed,
                               marker::kStoreRepair, marker::kAcceptedPeers};
-  return name.starts_with(kOverruledPrefix) || std::ranges::count(kNames, name) > 0;
+  return name.starts_with(kOverruledPrefix) || std::ranges::contains(kNames, name);
 }
 
 }  // namespace

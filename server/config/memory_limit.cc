@@ -54,7 +54,7 @@ std::vector<LimitFile> limit_files(const std::string& groups) {
   for (std::string number, controllers, group; std::getline(lines, number, ':') &&
                                                std::getline(lines, controllers, ':') &&
                                                std::getline(lines, group);) {
-    const bool is_version_1 = std::ranges::count(split(controllers), "memory") > 0;
+    const bool is_version_1 = std::ranges::contains(split(controllers), "memory");
     if (is_version_1 || controllers.empty()) {
       add_files_of_group(group == "/" ? "" : group, is_version_1, files);
     }

@@ -290,7 +290,7 @@ tls::CertificateRequest request_certificate(const ServeOptions& options,
   for (const Urls* each : urls) {
     const auto parsed = parse_urls("", *each);
     for (const ListenUrl& url : parsed ? parsed.value() : std::vector<ListenUrl>{}) {
-      if (!url.at.is_path() && std::ranges::count(request.hosts, url.at.host) == 0) {
+      if (!url.at.is_path() && !std::ranges::contains(request.hosts, url.at.host)) {
         request.hosts.push_back(url.at.host);
       }
     }

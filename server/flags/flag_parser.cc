@@ -136,7 +136,7 @@ Result<void> expect_flags(const std::vector<std::string>& words, const std::vect
 }
 
 bool takes_next_word(std::string_view word, const std::vector<Flag>& flags) {
-  if (!is_flag(word) || word.find('=') != std::string_view::npos) {
+  if (!is_flag(word) || word.contains('=')) {
     return false;
   }
   const Flag* flag = word[1] == '-' ? find_name(flags, word.substr(2))

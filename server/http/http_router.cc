@@ -189,7 +189,7 @@ std::unique_ptr<Receiver> HttpRouter::begin_json(Exchange& exchange, std::string
 std::unique_ptr<Receiver> HttpRouter::begin_page(Exchange& exchange, std::string_view path) {
   const Headers& request = exchange.request();
   // Only a browser is led to the console. Other clients get the same answer as from etcd.
-  const bool is_browser = request.get("accept").find("text/html") != std::string_view::npos;
+  const bool is_browser = request.get("accept").contains("text/html");
   const bool has_console = serves_ != Serves::kPages && router_.find_page(kConsole) != nullptr;
   if ((path == "/" || path == "/console/") && is_browser && has_console) {
     const char* const location = path == "/" ? "console" : "../console";

@@ -189,7 +189,7 @@ std::string error_json(const rpc::Status& status) {
 
 void add_cors(Headers& fields, const HttpOptions& options, const Headers& request) {
   const auto allows = [&](std::string_view origin) {
-    return std::ranges::find(options.allow_origins, origin) != options.allow_origins.end();
+    return std::ranges::contains(options.allow_origins, origin);
   };
   const std::string_view origin = allows("*") ? "*" : request.get("origin");
   if (!origin.empty() && allows(origin)) {

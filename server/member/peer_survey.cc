@@ -73,7 +73,7 @@ void PeerSurvey::continue_with(Backend& backend) {
 
 void PeerSurvey::on_refusal(const env::Address& address) {
   if (next_addresses_.size() < kMaxRefusedAddresses &&
-      std::ranges::count(next_addresses_, address) == 0) {
+      !std::ranges::contains(next_addresses_, address)) {
     next_addresses_.push_back(address);
   }
   if (local_.phase == Phase::kServing) {

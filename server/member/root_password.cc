@@ -38,7 +38,7 @@ std::shared_ptr<const RootChanges> plan_root_changes(std::optional<kv::Auth::Use
     plan->changes.push_back(
         {"Auth/UserChangePassword", kv::UserChangePasswordRequest{kv::kRoot, plan->password_hash}});
   }
-  if (!root || std::ranges::count(root->roles, kv::kRoot) == 0) {
+  if (!root || !std::ranges::contains(root->roles, kv::kRoot)) {
     plan->changes.push_back({"Auth/UserGrantRole", kv::UserGrantRoleRequest{kv::kRoot, kv::kRoot}});
   }
   if (!is_enabled) {

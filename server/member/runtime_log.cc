@@ -81,7 +81,7 @@ void RuntimeLog::on_configuration(GroupId /*group*/, const Configuration& config
   const MutexLock lock{mutex_};
   auto previous = std::exchange(roles_, {});
   for (const NodeId member : target.members()) {
-    const char* const role = std::ranges::count(target.voters, member) > 0 ? "voter" : "learner";
+    const char* const role = std::ranges::contains(target.voters, member) ? "voter" : "learner";
     roles_[member] = role;
     if (previous[member] != role) {
       log_.info("a member is in the cluster", {{"member", member}, {"role", role}});

@@ -33,14 +33,9 @@ Decision wait(std::string reason) { return {Action::kWait, std::move(reason)}; }
 
 // ---- Addresses
 
-template <class Value>
-bool contains(const std::vector<Value>& values, const Value& value) {
-  return std::ranges::find(values, value) != values.end();
-}
-
 void add_new(Addresses& addresses, const Addresses& more) {
   for (const env::Address& address : more) {
-    if (!contains(addresses, address)) {
+    if (!std::ranges::contains(addresses, address)) {
       addresses.push_back(address);
     }
   }
@@ -76,7 +71,9 @@ Addresses named_others(const ServerConfig& config) {
   for (const auto& [name, more] : config.others) {
     add_new(addresses, more);
   }
-  std::erase_if(addresses, [&](const env::Address& at) { return contains(config.advertised, at); });
+  std::erase_if(addresses, [&](const env::Address& at) {
+    return std::ranges::contains(config.advertised, at);
+  });
   return addresses;
 }
 
@@ -129,7 +126,8 @@ bool is_lone_founder(const Configuration& configuration, Index configuration_ind
 // Returns whether the sender, or the member that it descends from, was forced to continue without
 // `member`. A crash can interrupt the forcing before the change of the configuration.
 bool excludes(const DiscoveryReport& report, NodeId member) {
-  return contains(report.excluded_nodes, member) && !report.configuration.contains(member);
+  return std::ranges::contains(report.excluded_nodes, member) &&
+         !report.configuration.contains(member);
 }
 
 // Returns whether a committed configuration contains the id. The leader appends the final
@@ -309,7 +307,8 @@ Result<void> check_confirmation(const ServerConfig& founder, bool has_begun,
           "same --initial-cluster, --initial-cluster-token and --initial-cluster-state",
           sender));
     }
-  } else if (report.cluster != founder.cluster || contains(report.known_nodes, founder.self)) {
+  } else if (report.cluster != founder.cluster ||
+             std::ranges::contains(report.known_nodes, founder.self)) {
     return invalid(fmt::format("{} holds a cluster that has not elected a leader yet", sender));
   }
   return {};
@@ -324,7 +323,7 @@ Decision decide_founding(const ServerConfig& planned, const Answers& answers) {
   const bool has_begun = begun != answers.end();
   const ServerConfig founder = has_begun ? as_member_of(*begun->report, planned) : planned;
   for (const env::Address& address : addresses_except(founder.self, founder.members)) {
-    if (std::ranges::count(answers, address, &DiscoveryAnswer::address) == 0) {
+    if (!std::ranges::contains(answers, address, &DiscoveryAnswer::address)) {
       return wait(fmt::format("{} has not been asked yet", env::describe(address)));
     }
   }
@@ -442,7 +441,7 @@ Result<void> check_is_no_leftover(const ServeOptions& flags, const ServerConfig&
   const Addresses named = addresses_to_compare(config, local);
   std::vector<const DiscoveryAnswer*> foreign;
   for (const DiscoveryAnswer& answer : answers) {
-    if (!contains(named, answer.address)) {
+    if (!std::ranges::contains(named, answer.address)) {
       continue;
     }
     if (answer.report ? answer.report->cluster == config.cluster : local.is_leaderless) {
@@ -517,7 +516,8 @@ std::optional<Decision> find_earlier_cluster(const ServerConfig& config, const L
   const Members members = Members::of(report.configuration);
   const auto other = std::ranges::find_if(members.all(), [&](const Location& member) {
     return member.id != report.sender &&
-           (is_unused || member.id == config.self || contains(report.known_nodes, member.id)) &&
+           (is_unused || member.id == config.self ||
+            std::ranges::contains(report.known_nodes, member.id)) &&
            std::ranges::any_of(config.advertised,
                                [&](const env::Address& own) { return member.is_at(own); });
   });
@@ -525,7 +525,7 @@ std::optional<Decision> find_earlier_cluster(const ServerConfig& config, const L
     return std::nullopt;
   }
   const char* guess = "That member has run before, so this host may have lost its data";
-  if (!contains(report.known_nodes, other->id)) {
+  if (!std::ranges::contains(report.known_nodes, other->id)) {
     guess = is_unused ? "This member was probably meant to join that cluster"
                       : "That cluster has never met this member, so it was probably bootstrapped "
                         "by mistake, without `member add`";
@@ -649,7 +649,8 @@ Addresses addresses_while_open(const ServerConfig& config, const LocalState& loc
   if (is_lone_founder(local.configuration, local.configuration_index)) {
     addresses = local.more_addresses;
   } else if (!local.is_leaderless && (local.phase == Phase::kServing || config.is_first_start)) {
-    std::erase_if(addresses, [&](const auto& at) { return !contains(local.more_addresses, at); });
+    std::erase_if(addresses,
+                  [&](const auto& at) { return !std::ranges::contains(local.more_addresses, at); });
   }
   if (looks_for_other_clusters(config, local)) {
     add_new(addresses, addresses_to_compare(config, local));

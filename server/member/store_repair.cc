@@ -201,7 +201,7 @@ Result<StoppedLog> inspect_log(env::Files& files, const std::string& node_direct
   const auto opened = wal::Wal::open(files, std::move(*directory), options);
   QUORATE_RETURN_IF_ERROR(opened);
   StoppedLog log;
-  if (std::ranges::count(opened->groups, kStoreGroup) > 0) {
+  if (std::ranges::contains(opened->groups, kStoreGroup)) {
     const auto outline = opened->wal->outline(kStoreGroup);
     QUORATE_RETURN_IF_ERROR(outline);
     log.snapshot = outline->snapshot.value_or(SnapshotMeta{}).last;

@@ -23,12 +23,12 @@ constexpr int kUnavailable = 503;
 // Returns whether the query contains this parameter, such as `name=value` or `name`.
 bool has(std::string_view query, std::string_view word) {
   const std::string padded = fmt::format("&{}&", query);
-  return padded.find(fmt::format("&{}&", word)) != std::string::npos;
+  return padded.contains(fmt::format("&{}&", word));
 }
 
 // Returns whether the query contains the parameter `verbose`, with any value or without one.
 bool is_verbose(const std::string& query) {
-  return has(query, "verbose") || ("&" + query).find("&verbose=") != std::string::npos;
+  return has(query, "verbose") || ("&" + query).contains("&verbose=");
 }
 
 // Returns the alarm that makes this member unhealthy, or an empty text. The query can exclude

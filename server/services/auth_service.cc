@@ -324,7 +324,7 @@ void role_get(ServiceContext& context, rpc::Call& call, const pb::AuthRoleGetReq
       context, call, answer,
       [name](const kv::Auth& auth, const std::string& user) {
         const kv::Auth::User* calling_user = auth.user(user);
-        return calling_user != nullptr && std::ranges::count(calling_user->roles, name) > 0;
+        return calling_user != nullptr && std::ranges::contains(calling_user->roles, name);
       },
       [name](pb::AuthRoleGetResponse& response, const kv::Auth& auth) {
         const kv::Auth::RolePermissions* role = auth.role(name);

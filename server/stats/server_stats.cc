@@ -130,7 +130,7 @@ ServerStats::Values ServerStats::values() const {
   const std::span<const NodeId> members = members_;
   if (!members.empty()) {
     std::erase_if(shown.peers,
-                  [&](const auto& peer) { return std::ranges::count(members, peer.first) == 0; });
+                  [&](const auto& peer) { return !std::ranges::contains(members, peer.first); });
   }
   return shown;
 }

@@ -21,7 +21,7 @@ std::uint64_t part_of(std::string_view key, std::size_t depth) {
   if (depth < key.size()) {
     std::memcpy(&part, key.data() + depth, std::min(key.size() - depth, sizeof part));
   }
-  return std::endian::native == std::endian::little ? __builtin_bswap64(part) : part;
+  return std::endian::native == std::endian::little ? std::byteswap(part) : part;
 }
 
 }  // namespace

@@ -33,14 +33,14 @@ namespace quorate::kv {
 // Unlike a wrong checksum, this can pass. RocksDB keeps only the text of the error number.
 inline bool is_disk_error(const Error& error) {
   return std::ranges::any_of(std::array{EIO, EBADMSG, EUCLEAN}, [&error](int number) {
-    return error.message.find(std::generic_category().message(number)) != std::string::npos;
+    return error.message.contains(std::generic_category().message(number));
   });
 }
 
 // Returns whether the message of a read error is about this file. RocksDB has no other way to say
 // which file failed. Only the name counts, because a checkpoint has hard links to the same tables.
 inline bool is_about_file(std::string_view message, std::string_view path) {
-  return message.find(path.substr(path.rfind('/'))) != message.npos;
+  return message.contains(path.substr(path.rfind('/')));
 }
 
 // Returns whether a read has failed because of the files, and not for a lack of resources.

@@ -68,10 +68,10 @@ std::string json_quoted(std::string_view text) {
 std::optional<bool> parse_bool(std::string_view text) {
   constexpr std::array<std::string_view, 6> kTrue{"1", "t", "T", "true", "TRUE", "True"};
   constexpr std::array<std::string_view, 6> kFalse{"0", "f", "F", "false", "FALSE", "False"};
-  if (std::ranges::count(kTrue, text) > 0) {
+  if (std::ranges::contains(kTrue, text)) {
     return true;
   }
-  return std::ranges::count(kFalse, text) > 0 ? std::optional{false} : std::nullopt;
+  return std::ranges::contains(kFalse, text) ? std::optional{false} : std::nullopt;
 }
 
 std::string end_of_prefix(std::string prefix) {

@@ -20,7 +20,7 @@ class Findings {
   // Adds a failure. Only the first failure of each check is kept, because it is the most useful
   // one.
   void add(const std::string& check, std::string seen) {
-    if (std::ranges::find(all_, check, &Failure::check) == all_.end()) {
+    if (!std::ranges::contains(all_, check, &Failure::check)) {
       all_.push_back({check, std::move(seen)});
     }
   }

@@ -35,7 +35,7 @@ std::size_t length_of_escape(std::string_view text) {
   if (text.size() >= 6 && text[1] == 'u') {
     return text.substr(2, 4).find_first_not_of("0123456789abcdefABCDEF") == text.npos ? 6 : 0;
   }
-  return text.size() >= 2 && std::string_view{R"("\/bfnrt)"}.find(text[1]) != text.npos ? 2 : 0;
+  return text.size() >= 2 && std::string_view{R"("\/bfnrt)"}.contains(text[1]) ? 2 : 0;
 }
 
 // Removes a JSON string from the beginning of `rest`, and returns it with its quotes. Returns an
@@ -158,7 +158,7 @@ bool TimelinePage::add(std::string_view line, std::size_t trace) {
   if (shape.empty() || rest != "}") {
     return false;
   }
-  if (line.find(R"("kind":"member")") != line.npos) {
+  if (line.contains(R"("kind":"member")")) {
     member_lines_.emplace(line);
   }
   std::deque<std::string>& lines = traces_[trace];

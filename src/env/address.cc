@@ -28,7 +28,7 @@ Result<Address> Address::parse(std::string_view text) {
   }
   if (host.size() >= 2 && host.front() == '[' && host.back() == ']') {
     host = host.substr(1, host.size() - 2);
-  } else if (host.find(':') != std::string_view::npos) {
+  } else if (host.contains(':')) {
     return not_an_address(text, "an IPv6 address needs brackets");
   }
   if (host.empty()) {
@@ -74,7 +74,7 @@ std::string describe(const Address& address) {
   if (address.is_path()) {
     return address.host;
   }
-  const bool bare_colons = address.host.find(':') != std::string::npos;
+  const bool bare_colons = address.host.contains(':');
   return (bare_colons ? "[" + address.host + "]" : address.host) + ":" +
          std::to_string(address.port);
 }

@@ -15,7 +15,7 @@ struct Address {
   std::string host;
   std::uint16_t port = 0;
 
-  [[nodiscard]] bool is_path() const { return host.find('/') != std::string::npos; }
+  [[nodiscard]] bool is_path() const { return host.contains('/'); }
 
   // Parses `host:port`. An IPv6 address must be in brackets.
   static Result<Address> parse(std::string_view text);

@@ -26,7 +26,7 @@ namespace {
 std::string list_members(const GroupStatus& status) {
   std::string text = describe(status) + "\n";
   for (const Member& member : status.members) {
-    const bool is_learner = std::ranges::count(status.learners, member.id) > 0;
+    const bool is_learner = std::ranges::contains(status.learners, member.id);
     const char* const role = member.witness ? " witness" : " voter";
     text += "n" + std::to_string(member.id.value()) + " " + member.address +
             (is_learner ? " learner" : role);
@@ -38,8 +38,8 @@ std::string list_members(const GroupStatus& status) {
 
 // Returns `done` if the member is a voter, and the group is ready for the next change.
 Outcome check_voter(const GroupStatus& status, NodeId member) {
-  const bool is_voter = std::ranges::count(status.voters, member) > 0 &&
-                        status.old_voters.empty() && status.configuration_index <= status.committed;
+  const bool is_voter = std::ranges::contains(status.voters, member) && status.old_voters.empty() &&
+                        status.configuration_index <= status.committed;
   return is_voter ? done_at({}) : refused(Refusal::kNotReady, "the member is not a voter yet");
 }
 

@@ -22,7 +22,7 @@ Result<env::Address> parse_address(const std::string& field, const std::string& 
   if (text.empty()) {
     return invalid(field + ": empty; write HOST:PORT");
   }
-  if (text.find('\0') != std::string::npos) {
+  if (text.contains('\0')) {
     return invalid(field + ": has a zero byte in it; write HOST:PORT");
   }
   auto address = env::Address::parse(text);
@@ -45,7 +45,7 @@ Result<env::Address> parse_address(const std::string& field, const std::string& 
 // localhost, and all interfaces if this is a host name. A host name may be unknown on this machine,
 // or belong to an interface that other machines cannot reach. With IPv6, `::` includes IPv4.
 env::Address listen_at(const env::Address& address, env::Env& env) {
-  const bool number = address.host.find(':') != std::string::npos ||
+  const bool number = address.host.contains(':') ||
                       address.host.find_first_not_of("0123456789.") == std::string::npos;
   if (number || address.host == "localhost") {
     return address;
@@ -234,7 +234,6 @@ Result<NodeOptions> options_from_arguments(int count, const char* const* argumen
       options.client_port.address = words[++i];
     } else if ((words[i] == "--tls" || words[i] == "--client-tls") && i + 2 < words.size()) {
       const std::string name = words[i + 1] + "/" + words[i + 2];
-      // Without this variable, g++ 12 crashes with -O1.
       TlsFiles& files = words[i] == "--tls" ? options.tls : options.client_port.tls;
       files = {name + ".pem", name + ".key", words[i + 1] + "/ca.pem"};
       i += 2;
@@ -296,7 +295,7 @@ Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& 
   if (options.directory.empty()) {
     return invalid("directory: empty; name the directory for this node's data");
   }
-  if (options.directory.find('\0') != std::string::npos) {
+  if (options.directory.contains('\0')) {
     return invalid("directory: has a zero byte in it, which would end the name");
   }
   QUORATE_RETURN_IF_ERROR(check_numbers(options));

@@ -18,7 +18,7 @@ bool holds(const std::vector<NodeId>& ids, NodeId id) {
 }
 
 Result<void> validate_list(const std::vector<NodeId>& ids, const char* field) {
-  if (std::ranges::find(ids, kNoNode) != ids.end()) {
+  if (std::ranges::contains(ids, kNoNode)) {
     return invalid(std::string{"configuration."} + field +
                    ": must not contain 0; give each member its own id");
   }

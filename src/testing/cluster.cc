@@ -46,7 +46,7 @@ SimulatedMember& existing(Simulation& simulation, NodeId id) {
     throw std::invalid_argument{
         "0 is not a member; ids begin at 1, and leader() returns 0 if there is no majority"};
   }
-  if (std::ranges::count(simulation.voters(), id) == 0) {
+  if (!std::ranges::contains(simulation.voters(), id)) {
     throw std::invalid_argument{node_label(id) + " is not a member; use an id of members()"};
   }
   return simulation.member(id);

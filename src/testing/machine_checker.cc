@@ -16,7 +16,7 @@ std::string name_missing_timers(const TestedMachine& version, const char* verb,
                                 const std::vector<detail::PendingTimer>& others) {
   std::string lines;
   for (const detail::PendingTimer& timer : some) {
-    if (std::ranges::count(others, timer.number, &detail::PendingTimer::number) == 0) {
+    if (!std::ranges::contains(others, timer.number, &detail::PendingTimer::number)) {
       lines += std::string{"\n  it "} + verb + " the timer " + name_command(version, timer.command);
     }
   }

@@ -186,7 +186,7 @@ void Simulation::request_change() {
     world_.after(node_options_.heartbeat_interval, [this, is_done] { on_change_ended(is_done); });
   };
   const bool waits_for_new_node = std::ranges::any_of(next_voters_, [this](NodeId id) {
-    return std::ranges::count(voters_, id) == 0 && !member(id).machine().up();
+    return !std::ranges::contains(voters_, id) && !member(id).machine().up();
   });
   if (waits_for_new_node || !last_leader().machine().up()) {
     end_later(false);
@@ -204,7 +204,7 @@ void Simulation::on_change_ended(bool is_done) {
     return;
   }
   for (const NodeId id : std::exchange(voters_, std::exchange(next_voters_, {}))) {
-    if (std::ranges::count(voters_, id) == 0) {
+    if (!std::ranges::contains(voters_, id)) {
       member(id).retire();
     }
   }

@@ -42,8 +42,7 @@ Result<void> add_names(env::Files& files, const std::string& folder, const std::
 }  // namespace
 
 bool is_safe_name(std::string_view name) {
-  if (name.empty() || name.size() > kMaxNameBytes || name.find('\0') != std::string_view::npos ||
-      name.find('\n') != std::string_view::npos) {
+  if (name.empty() || name.size() > kMaxNameBytes || name.contains('\0') || name.contains('\n')) {
     return false;
   }
   while (!name.empty()) {

@@ -138,7 +138,7 @@ template <class T>
 void put_value(std::string& out, const T& value, const WritePiece* write = nullptr,
                bool is_result = false) {
   if constexpr (std::is_enum_v<T>) {
-    put_value(out, static_cast<std::underlying_type_t<T>>(value));
+    put_value(out, std::to_underlying(value));
   } else if constexpr (std::is_same_v<T, char>) {  // char is signed only on some processors
     put_number(out, static_cast<unsigned char>(value));
   } else if constexpr (std::is_floating_point_v<T>) {

@@ -23,7 +23,7 @@ struct AnyField {
   template <class Field>
     requires(!std::is_same_v<Field, Parent>)
   operator Field() const noexcept {  // NOLINT(google-explicit-constructor)
-    __builtin_unreachable();         // it is never called, but clang requires a definition
+    std::unreachable();              // it is never called, but clang requires a definition
   }
 };
 // Repeats AnyField for each index of a pack.

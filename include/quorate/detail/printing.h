@@ -5,6 +5,7 @@
 #include <chrono>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "quorate/detail/encoding.h"
 #include "quorate/time.h"
@@ -29,7 +30,7 @@ std::string short_name() {
 template <class T>
 std::string print_value(const T& value) {
   if constexpr (std::is_enum_v<T>) {
-    return short_name<T>() + "{" + print_value(static_cast<std::underlying_type_t<T>>(value)) + "}";
+    return short_name<T>() + "{" + print_value(std::to_underlying(value)) + "}";
   } else if constexpr (std::is_same_v<T, bool>) {
     return value ? "true" : "false";
   } else if constexpr (std::is_floating_point_v<T>) {

@@ -222,7 +222,7 @@ Result<std::unique_ptr<ServerCluster>> ServerCluster::start(const Setting& setti
     // etcd serves gRPC over TLS much faster if HTTP has its own port. Old versions have no such
     // flag.
     const auto help = run_program({cluster->options_.program, "--help"});
-    cluster->has_http_port_ = help && help->find("--listen-client-http-urls") != std::string::npos;
+    cluster->has_http_port_ = help && help->contains("--listen-client-http-urls");
   }
   const auto ports = choose_ports(4 * (size + 1));
   if (!ports) {

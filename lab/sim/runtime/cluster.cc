@@ -163,7 +163,7 @@ class Run {
     refusals_[i] = node ? "" : node.error().message;
     if (!node) {
       observer_.trace_note(options.id, "crashed: refuses to start: " + refusals_[i]);
-      if (refusals_[i].find("temporary read error") != std::string::npos) {
+      if (refusals_[i].contains("temporary read error")) {
         world_.start_after(std::chrono::seconds{1}, machine(i));  // as the error message advises
       }
       return nullptr;
@@ -172,9 +172,9 @@ class Run {
     if (std::ranges::any_of(groups, [this](GroupId each) { return groups_.has_ended(each); })) {
       report_.note("a removed group exists again after a restart");
     }
-    if (std::ranges::count(groups, kGroup) == 0 && node.value()->was_removed(kGroup)) {
+    if (!std::ranges::contains(groups, kGroup) && node.value()->was_removed(kGroup)) {
       node.value()->join(kGroup, [](const Outcome&) {});
-    } else if (std::ranges::count(groups, kGroup) == 0) {
+    } else if (!std::ranges::contains(groups, kGroup)) {
       node.value()->create(kGroup, members_, [](const Outcome&) {});
     }
     if (setup_.side_groups) {
@@ -232,7 +232,7 @@ class Run {
         return;
       }
       const bool left_out =
-          setup_.only_requests && std::ranges::count(*setup_.only_requests, number) == 0;
+          setup_.only_requests && !std::ranges::contains(*setup_.only_requests, number);
       if (!clients_[client].waits_for && !left_out) {
         ask(client, number, random);
       }
@@ -715,8 +715,7 @@ class Run {
   // disk. It refuses to start if it has lost entries that no other node can identify. In runs that
   // only flip bits, it may stay down only if both copies of its hard state are corrupt.
   bool may_stay_down(std::size_t i) {
-    const bool lost_both_copies =
-        setup_.corrupt_one_log && refusals_[i].find("both copies") != std::string::npos;
+    const bool lost_both_copies = setup_.corrupt_one_log && refusals_[i].contains("both copies");
     return (setup_.disk_faults || lost_both_copies) && i == damaged() && machine(i).down() &&
            !refusals_[i].empty();
   }

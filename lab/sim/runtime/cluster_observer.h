@@ -55,11 +55,10 @@ class ClusterObserver final : public RuntimeObserver {
     if (setup_.trace && !traces_json()) {
       setup_.trace("log: " + text);
     }
-    if (text.find("a bug") != std::string::npos ||
-        text.find("have committed different entries") != std::string::npos) {
+    if (text.contains("a bug") || text.contains("have committed different entries")) {
       bug(text);
     }
-    counts_["repaired log"] += text.find("the log is repaired") != std::string::npos ? 1 : 0;
+    counts_["repaired log"] += text.contains("the log is repaired") ? 1 : 0;
   }
   void on_runtime_event(const RuntimeEvent& event) override {
     if (!event.is_progress()) {

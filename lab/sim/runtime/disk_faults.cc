@@ -20,7 +20,7 @@ constexpr std::uint64_t kOperationsBehind = 20;
 std::vector<std::string> paths_with(const SimulatedDisk& disk, const std::string& text) {
   std::vector<std::string> found;
   for (const std::string& path : disk.paths()) {
-    const auto contains = [&path](std::string_view part) { return path.find(part) != path.npos; };
+    const auto contains = [&path](std::string_view part) { return path.contains(part); };
     if (contains(text) && !contains(wal::kSparePrefix) && !contains(wal::kUnfinishedPrefix)) {
       found.push_back(path);
     }
@@ -149,7 +149,7 @@ void DiskFaults::slow_down(Faults::Fault& fault) {
 // segment, whose data it overwrites.
 void DiskFaults::misdirect(Faults::Fault& fault) {
   Machine& victim = damaged();
-  const bool stopping = std::ranges::find(stopped_, &victim) != stopped_.end();
+  const bool stopping = std::ranges::contains(stopped_, &victim);
   const auto segments = paths_with(victim.disk(), kLogFiles);
   fault.happened = victim.up() && !stopping && !segments.empty() && may_crash(victim);
   if (!fault.happened) {

@@ -14,7 +14,7 @@ constexpr Duration kTick = std::chrono::milliseconds{50};  // shorter than any f
 constexpr int kProbesWithinLimit = 20;
 
 bool is_majority_of(const std::vector<NodeId>& nodes, const std::vector<NodeId>& voters) {
-  const auto is_voter = [&voters](NodeId id) { return std::ranges::count(voters, id) > 0; };
+  const auto is_voter = [&voters](NodeId id) { return std::ranges::contains(voters, id); };
   return std::cmp_greater_equal(std::ranges::count_if(nodes, is_voter),
                                 quorum::majority(voters.size()));
 }

@@ -25,7 +25,7 @@ void set_side_group_options(RuntimeOptions& options) {
 
 void create_side_groups(Runtime& node, NodeId id, const Members& members) {
   for (const GroupId group : {kSideGroups[0], kSideGroups[1], leaderless_group_of(id)}) {
-    if (std::ranges::count(node.groups(), group) == 0) {
+    if (!std::ranges::contains(node.groups(), group)) {
       node.create(group, members, [](const Outcome&) {});
     }
   }

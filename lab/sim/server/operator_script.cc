@@ -130,7 +130,7 @@ class ScriptSession {
 
   void expect(std::string_view request, std::string_view expected) {
     answer_.clear();
-    const auto has_arrived = [&] { return answer_.find(expected) != std::string::npos; };
+    const auto has_arrived = [&] { return answer_.contains(expected); };
     if (!target_.world.run_until(has_arrived, kScriptTimeout)) {
       fail(fmt::format("the answer to `{}` lacks `{}`: {}", request, expected, answer_));
     }

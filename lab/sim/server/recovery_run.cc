@@ -41,8 +41,7 @@ void collect_keys(const simenv::SimulatedDisk& original, std::set<std::string>& 
   disk.copy_from(original);
   const kv::ImageFiles files = image_files(disk.files());
   for (const std::string& path : disk.paths()) {
-    const bool is_segment =
-        path.find("/log/") != path.npos && path.find(wal::kSparePrefix) == path.npos;
+    const bool is_segment = path.contains("/log/") && !path.contains(wal::kSparePrefix);
     if (!is_segment && !(path.ends_with(kImageFile) && kv::MemoryEngine{files, path}.open())) {
       continue;
     }
@@ -323,10 +322,9 @@ void RecoveryRun::move_disputed_store(Machine& machine) {
   const auto is_marker = [](const std::string& path) {
     return path.ends_with(server::marker::kStoreDisputed);
   };
-  const bool is_also_damaged = error.find("all its files are kept") != std::string::npos &&
+  const bool is_also_damaged = error.contains("all its files are kept") &&
                                std::ranges::any_of(machine.disk().paths(), is_marker);
-  if (!shared_.has_differing_store ||
-      (error.find("a disputed store") == std::string::npos && !is_also_damaged)) {
+  if (!shared_.has_differing_store || (!error.contains("a disputed store") && !is_also_damaged)) {
     return;
   }
   error.clear();

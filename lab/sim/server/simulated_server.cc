@@ -382,8 +382,7 @@ void SimulatedServer::will_restart() {
 // A member that stops without an error and without a signal believes that it was removed.
 void SimulatedServer::on_stopped(const Result<void>& result) {
   const bool may_be_removed = shared_.may_be_removed.contains(setup_.machine);
-  if (result ? !downtime_
-             : result.error().message.find("permanently removed") != std::string::npos) {
+  if (result ? !downtime_ : result.error().message.contains("permanently removed")) {
     shared_.have_left.insert(setup_.machine);
     if (!may_be_removed) {
       shared_.note(setup_.machine + " stops as a removed member, although it was not removed");
@@ -391,7 +390,7 @@ void SimulatedServer::on_stopped(const Result<void>& result) {
   } else if (!result) {
     downtime_ = kRestartDelay;
     shared_.last_errors[setup_.machine] = result.error().message;
-    if (result.error().message.find("two clusters") != std::string::npos) {
+    if (result.error().message.contains("two clusters")) {
       shared_.note(setup_.machine + ": " + result.error().message);  // no fault excuses this
     } else if (needs_identity_ && may_be_removed) {
       shared_.have_left.insert(setup_.machine);
@@ -515,7 +514,7 @@ void SimulatedServer::on_runtime_event(const RuntimeEvent& event) {
     is_stalled_ = false;
   }
   note_condition();
-  if (event.text().find("a bug") != std::string::npos) {
+  if (event.text().contains("a bug")) {
     shared_.note(setup_.machine + ": " + event.text());
   }
 }

@@ -151,7 +151,7 @@ rocksdb::ColumnFamilyOptions family_options(std::string_view family, const Rocks
 }
 
 bool mentions(const rocksdb::Status& status, int error) {
-  return status.ToString().find(std::strerror(error)) != std::string::npos;
+  return status.ToString().contains(std::strerror(error));
 }
 
 // While it opens a database, RocksDB reports some errors of the disk as corruption.

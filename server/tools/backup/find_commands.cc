@@ -243,8 +243,8 @@ std::string shell_word(const std::string& text) {
   std::string word;
   for (const char each : text) {
     const auto byte = static_cast<unsigned char>(each);
-    const bool is_plain = absl::ascii_isalnum(byte) ||
-                          std::string_view{"%+,-./:=@_"}.find(each) != std::string_view::npos;
+    const bool is_plain =
+        absl::ascii_isalnum(byte) || std::string_view{"%+,-./:=@_"}.contains(each);
     word += is_plain ? std::string(1, each) : fmt::format("\\{:03o}", byte);
   }
   if (text.empty()) {

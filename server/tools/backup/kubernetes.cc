@@ -21,8 +21,6 @@ constexpr std::string_view kDefinitions = "apiextensions.k8s.io/customresourcede
 constexpr std::string_view kProtobufPrefix = "k8s\0"sv;
 constexpr std::string_view kEncryptedPrefix = "k8s:enc:";
 
-bool contains(std::string_view text, std::string_view part) { return text.find(part) != text.npos; }
-
 // Returns the nested messages or strings that have this number in a protobuf message.
 std::vector<std::string> fields_of(std::string_view message, int number) {
   google::protobuf::UnknownFieldSet fields;
@@ -149,7 +147,7 @@ std::vector<std::string> parent_keys_of(std::string_view root, std::string_view 
     return parents;
   }
   const std::vector<std::string> parts = absl::StrSplit(std::string{key.substr(root.size())}, '/');
-  const bool has_group = contains(parts[0], ".");
+  const bool has_group = parts[0].contains(".");
   if (parts.size() == 4 || (parts.size() == 3 && !has_group)) {
     parents.push_back(fmt::format("{}{}{}", root, kNamespaces, parts[parts.size() - 2]));
   }
@@ -305,7 +303,7 @@ std::optional<std::vector<std::string>> versions_in(std::string_view definition)
 
 bool is_object(std::string_view value) {
   return value.starts_with(kProtobufPrefix) || value.starts_with(kEncryptedPrefix) ||
-         (value.starts_with('{') && contains(value, R"("apiVersion":")"));
+         (value.starts_with('{') && value.contains(R"("apiVersion":")"));
 }
 
 bool may_be_parent(std::string_view value) {
@@ -321,7 +319,7 @@ bool is_marked_for_deletion(std::string_view value) {
     return !fields_of(metadata_of(value), kDeletionTimestamp).empty();
   }
   // The search avoids most of the parsing. A match may be in an embedded object.
-  return value.starts_with('{') && contains(value, R"("deletionTimestamp":")") &&
+  return value.starts_with('{') && value.contains(R"("deletionTimestamp":")") &&
          nlohmann::json::parse(value, nullptr, /*allow_exceptions=*/false)
              .contains(nlohmann::json::json_pointer{"/metadata/deletionTimestamp"});
 }

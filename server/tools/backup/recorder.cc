@@ -350,7 +350,7 @@ Result<void> Recorder::receive(Session& session, const WatchMessage& message) {
     return invalid("a compaction has overtaken the watch");
   }
   if (response.canceled()) {
-    if (response.cancel_reason().find("--max-response-bytes") != std::string::npos) {
+    if (response.cancel_reason().contains("--max-response-bytes")) {
       unwatchable_revision_ = session.changes->revision() + 1;
     }
     return invalid("the member has cancelled the watch: " + response.cancel_reason());

@@ -60,7 +60,7 @@ class KeyWriter {
     const auto response = connection_.call<pb::TxnResponse>("/etcdserverpb.KV/Txn", request);
     // The transaction is larger than the original put, so it can exceed the cluster's limit. This
     // must not keep the other keys from coming back.
-    if (!response && response.error().message.find(" large") != std::string::npos) {
+    if (!response && response.error().message.contains(" large")) {
       warn(fmt::format("{} was not restored: {}", key_at(0), response.error().message));
       too_large_ += request.success_size();
       return {};

@@ -31,7 +31,7 @@ std::set<std::string> find_roots(const Replay& state) {
 bool belongs_to(const Parent& parent, std::string_view key) {
   const std::string parent_key = parent.key();
   return key == parent_key ||
-         std::ranges::count(kubernetes::parent_keys_of(parent.root, key), parent_key) > 0;
+         std::ranges::contains(kubernetes::parent_keys_of(parent.root, key), parent_key);
 }
 
 // Returns a line of the summary, or nothing if the number is zero.
@@ -478,7 +478,7 @@ void UndoPlan::leave_out_unknown_versions(Connection& connection) {
           continue;
         }
         const std::string version = kubernetes::version_of(value_of(planned));
-        if (!version.empty() && std::ranges::count(*versions_of(parent_key), version) == 0) {
+        if (!version.empty() && !std::ranges::contains(*versions_of(parent_key), version)) {
           missing.insert(
               fmt::format("the {} is missing version {}", parent->describe(), printable(version)));
           return fmt::format("its definition is missing version {}", printable(version));

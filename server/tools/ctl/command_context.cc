@@ -24,7 +24,7 @@ constexpr const char* kAuthenticate = "/etcdserverpb.Auth/Authenticate";
 constexpr std::string_view kStatus = "/etcdserverpb.Maintenance/Status";
 
 env::Address address_of(const std::string& endpoint) {
-  const bool has_scheme = endpoint.find("://") != std::string::npos;
+  const bool has_scheme = endpoint.contains("://");
   const auto parsed = env::Url::parse(has_scheme ? endpoint : fmt::format("http://{}", endpoint));
   if (!parsed) {
     throw CommandError{

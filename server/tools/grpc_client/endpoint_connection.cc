@@ -41,8 +41,8 @@ void EndpointConnection::opened() {
 }
 
 void EndpointConnection::closed(const Error& error) {
-  const bool is_refusal = !session_->is_ready() &&
-                          (has_opened_ || error.message.find("certificate") != std::string::npos);
+  const bool is_refusal =
+      !session_->is_ready() && (has_opened_ || error.message.contains("certificate"));
   close(error.message + (is_refusal ? options_.advice_on_refusal : ""));
 }
 

@@ -39,7 +39,7 @@ EtcdLogEntry::Kind kind_of_request(const std::string& data) {
     if (number == kPutField) {
       return EtcdLogEntry::Kind::kPut;
     }
-    if (std::ranges::count(kHarmlessFields, number) == 0) {
+    if (!std::ranges::contains(kHarmlessFields, number)) {
       return EtcdLogEntry::Kind::kOtherWrite;
     }
   }

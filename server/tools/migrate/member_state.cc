@@ -95,7 +95,7 @@ Result<void> check_source(const MemberState& source, std::span<const MemberState
         "'{}' has not joined its cluster yet; give the states of all members", source.name));
   }
   for (const migrationpb::Member& member : members) {
-    if (std::ranges::count(states, member.id(), &MemberState::id) == 0) {
+    if (!std::ranges::contains(states, member.id(), &MemberState::id)) {
       return invalid(fmt::format(
           "the state of '{}' ({}) is missing, and this member may have newer writes; run `quorate "
           "migrate prepare` on its host. If its data is lost, run `quorate migrate undo` on the "

@@ -140,7 +140,7 @@ Result<ClusterStates> decode_states(const Journal& journal, const std::vector<st
     }
     states.all.push_back(*state);
   }
-  if (std::ranges::count(states.all, own->id, &MemberState::id) == 0) {
+  if (!std::ranges::contains(states.all, own->id, &MemberState::id)) {
     return invalid(
         fmt::format("the state of '{}' is missing; give {} to `quorate migrate export` as well",
                     own->name, journal.state()));

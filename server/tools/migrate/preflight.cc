@@ -114,7 +114,7 @@ Result<server::ServerConfig> check_flags(env::Env& env, const std::string& proce
 // Returns whether a connection to this address arrives at one of the member's peer ports.
 bool listens_at(env::Env& env, const server::ServerConfig& config, const env::Address& address) {
   const bool is_name = address.host.find_first_not_of("0123456789.") != std::string::npos &&
-                       address.host.find(':') == std::string::npos;
+                       !address.host.contains(':');
   return std::ranges::any_of(config.listen_peers, [&](const env::Address& at) {
     const bool may_match = is_name || at.host == "0.0.0.0" || at.host == "::";
     return at == address ||
@@ -132,7 +132,7 @@ void check_peer_urls(env::Env& env, const server::ServerConfig& config,
       add_line(report, "ok", "this member listens at its registered peer URL");
       return;
     }
-    is_advertised |= url && std::ranges::count(config.advertised, url->at) > 0;
+    is_advertised |= url && std::ranges::contains(config.advertised, url->at);
   }
   const std::string text = fmt::format(
       "this member does not listen at its registered peer URL {}, and Quorate accepts it only "

@@ -143,8 +143,7 @@ constexpr Duration kCacheLifetime = std::chrono::seconds{30};
 
 // Ignores the lookup if the cache already has one of this name, because the earlier one ends first.
 void AddressCache::keep(std::shared_ptr<DnsLookup> lookup) {
-  const bool is_new =
-      std::ranges::find(lookups_, lookup->name(), &DnsLookup::name) == lookups_.end();
+  const bool is_new = !std::ranges::contains(lookups_, lookup->name(), &DnsLookup::name);
   if (is_new && lookups_.size() < kMaxNames) {
     lookups_.push_back(std::move(lookup));
   }

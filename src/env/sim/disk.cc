@@ -115,7 +115,7 @@ void SimulatedDisk::note(Call call, const std::string& path, std::uint64_t detai
 std::optional<ErrorCode> SimulatedDisk::injected_error(Call call, const std::string& path) {
   std::optional<ErrorCode> code;
   for (DiskFault& fault : faults_) {
-    if (fault.call != call || path.find(fault.path) == std::string::npos || fault.times == 0) {
+    if (fault.call != call || !path.contains(fault.path) || fault.times == 0) {
       continue;
     }
     if (fault.skip > 0) {
@@ -227,9 +227,8 @@ Result<std::size_t> SimulatedDisk::read(const std::string& path, const Inode& in
 
 SimulatedDisk::Target SimulatedDisk::resolve_target(const std::string& path, Inode& inode,
                                                     std::uint64_t offset) {
-  const auto found = std::find_if(
-      misdirections_.begin(), misdirections_.end(),
-      [&](const Misdirection& one) { return path.find(one.path) != std::string::npos; });
+  const auto found = std::find_if(misdirections_.begin(), misdirections_.end(),
+                                  [&](const Misdirection& one) { return path.contains(one.path); });
   if (found == misdirections_.end()) {
     return {&inode, offset};
   }

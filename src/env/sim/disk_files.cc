@@ -309,7 +309,7 @@ std::optional<SimulatedDisk::Damage> SimulatedDisk::damage_somewhere(const std::
   std::vector<std::pair<std::string, std::uint64_t>> sizes;
   std::uint64_t total = 0;
   for (const std::string& one : tree_.files()) {
-    if (one.find(path) != std::string::npos) {
+    if (one.contains(path)) {
       sizes.emplace_back(one, tree_.find(one).value().inode->content.size());
       total += sizes.back().second;
     }

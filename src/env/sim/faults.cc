@@ -119,7 +119,7 @@ void Faults::schedule(std::uint64_t number) {
     if (fault.number == 1) {
       sicken_leader();
     }
-    if (!setup_.only || std::ranges::count(*setup_.only, fault.number) > 0) {
+    if (!setup_.only || std::ranges::contains(*setup_.only, fault.number)) {
       strike(fault);
     }
     schedule(fault.number + 1);
@@ -161,7 +161,7 @@ void Faults::strike(Fault fault) {
 
 void Faults::sicken_leader() {
   if (setup_.sickness == Sickness::kNone ||
-      (setup_.only && std::ranges::count(*setup_.only, 0) == 0)) {
+      (setup_.only && !std::ranges::contains(*setup_.only, 0))) {
     return;
   }
   Machine* victim = cluster_.leader() != nullptr ? cluster_.leader() : cluster_.machines().front();

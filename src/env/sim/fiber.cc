@@ -14,22 +14,9 @@
 
 #include "base/assert.h"
 
-// GCC defines a macro for each sanitizer. Clang has __has_feature().
-#if defined(__SANITIZE_ADDRESS__)
-#define QUORATE_FIBER_ASAN
-#elif defined(__SANITIZE_THREAD__)
-#define QUORATE_FIBER_TSAN
-#elif defined(__has_feature)
 #if __has_feature(address_sanitizer)
-#define QUORATE_FIBER_ASAN
-#elif __has_feature(thread_sanitizer)
-#define QUORATE_FIBER_TSAN
-#endif
-#endif
-
-#if defined(QUORATE_FIBER_ASAN)
 #include <sanitizer/common_interface_defs.h>
-#elif defined(QUORATE_FIBER_TSAN)
+#elif __has_feature(thread_sanitizer)
 #include <sanitizer/tsan_interface.h>
 #endif
 
@@ -69,7 +56,7 @@ struct Fiber::Implementation {
   // swapcontext(), because it needs no system call to restore the signal mask. This doubles the
   // speed of small simulations. Only the first switch to a stack, and the sanitizers, require
   // swapcontext().
-#if defined(QUORATE_FIBER_ASAN) || defined(QUORATE_FIBER_TSAN)
+#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
   class ExecutionPoint {
    public:
     static void leave_for(ExecutionPoint& from, ExecutionPoint& to) {
@@ -106,48 +93,48 @@ struct Fiber::Implementation {
   ExecutionPoint inside;
   ExecutionPoint outside;
   Exceptions exceptions;
-#if defined(QUORATE_FIBER_ASAN)
+#if __has_feature(address_sanitizer)
   void* fake_inside = nullptr;
   void* fake_outside = nullptr;
   const void* outside_bottom = nullptr;
   std::size_t outside_size = 0;
 #endif
-#if defined(QUORATE_FIBER_TSAN)
+#if __has_feature(thread_sanitizer)
   void* tsan_inside = __tsan_create_fiber(0);
   void* tsan_outside = nullptr;
 #endif
 
   void into() {
     exceptions.exchange();
-#if defined(QUORATE_FIBER_TSAN)
+#if __has_feature(thread_sanitizer)
     tsan_outside = __tsan_get_current_fiber();
     __tsan_switch_to_fiber(tsan_inside, 0);
 #endif
-#if defined(QUORATE_FIBER_ASAN)
+#if __has_feature(address_sanitizer)
     __sanitizer_start_switch_fiber(&fake_outside, memory + guard, kStack);
 #endif
     ExecutionPoint::leave_for(outside, inside);
-#if defined(QUORATE_FIBER_ASAN)
+#if __has_feature(address_sanitizer)
     __sanitizer_finish_switch_fiber(fake_outside, nullptr, nullptr);
 #endif
   }
   void arrived_inside() {
-#if defined(QUORATE_FIBER_ASAN)
+#if __has_feature(address_sanitizer)
     __sanitizer_finish_switch_fiber(fake_inside, &outside_bottom, &outside_size);
 #endif
   }
   void out() {
     exceptions.exchange();
-#if defined(QUORATE_FIBER_TSAN)
+#if __has_feature(thread_sanitizer)
     __tsan_switch_to_fiber(tsan_outside, 0);
 #endif
-#if defined(QUORATE_FIBER_ASAN)
+#if __has_feature(address_sanitizer)
     __sanitizer_start_switch_fiber(&fake_inside, outside_bottom, outside_size);
 #endif
     ExecutionPoint::leave_for(inside, outside);
     arrived_inside();
   }
-#if defined(QUORATE_FIBER_ASAN)
+#if __has_feature(address_sanitizer)
   // AddressSanitizer keeps the local variables of each fiber in a fake stack of several megabytes,
   // and frees it only when it is told of the last switch out of the fiber.
   void free_fake_stack() {
@@ -180,10 +167,10 @@ Fiber::Fiber() : implementation_(std::make_unique<Implementation>()) {
 }
 
 Fiber::~Fiber() {
-#if defined(QUORATE_FIBER_ASAN)
+#if __has_feature(address_sanitizer)
   implementation_->free_fake_stack();
 #endif
-#if defined(QUORATE_FIBER_TSAN)
+#if __has_feature(thread_sanitizer)
   __tsan_destroy_fiber(implementation_->tsan_inside);
 #endif
   ::munmap(implementation_->memory, kStack + implementation_->guard);

@@ -86,11 +86,11 @@ Result<void> check_ca_dates(const std::string& path) {
 Result<std::string> cipher_list(const std::vector<std::string>& suites, bool for_tls13) {
   std::string list;
   for (const std::string& suite : suites) {
-    const bool is_tls13 = suite.starts_with("TLS_") && suite.find("_WITH_") == std::string::npos;
+    const bool is_tls13 = suite.starts_with("TLS_") && !suite.contains("_WITH_");
     // Go's names of these suites lack `_SHA256` at the end.
     const bool is_short = suite.ends_with("_CHACHA20_POLY1305");
     const char* name = OPENSSL_cipher_name((is_short ? suite + "_SHA256" : suite).c_str());
-    if (suite.find("_3DES_") != std::string::npos || suite.find("_RC4_") != std::string::npos) {
+    if (suite.contains("_3DES_") || suite.contains("_RC4_")) {
       continue;  // lists for etcd can contain these weak suites, which OpenSSL 3 lacks
     }
     if (std::string_view{name} == "(NONE)") {
@@ -584,11 +584,10 @@ Result<void> Credentials::check(SSL& connection, X509* certificate,
   }
   const auto& names = options_.allowed_common_names;
   const auto& hosts = options_.allowed_hosts;
-  const bool is_allowed = (names.empty() && hosts.empty()) ||
-                          std::ranges::find(names, common_name(certificate)) != names.end() ||
-                          std::ranges::any_of(hosts, [&](const std::string& host) {
-                            return has_host(certificate, host);
-                          });
+  const bool is_allowed =
+      (names.empty() && hosts.empty()) || std::ranges::contains(names, common_name(certificate)) ||
+      std::ranges::any_of(hosts,
+                          [&](const std::string& host) { return has_host(certificate, host); });
   if (!is_allowed) {
     return invalid("its certificate " + describe(certificate) +
                    " contains none of the allowed names");

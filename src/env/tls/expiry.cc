@@ -64,7 +64,7 @@ Certificates issuers_of(SSL_CTX* context, Certificates candidates) {
       return X509_check_issued(each, below) == X509_V_OK &&
              X509_verify(below, X509_get0_pubkey(each)) == 1;
     });
-    const bool is_new = issuer != candidates.end() && std::ranges::count(issuers, *issuer) == 0;
+    const bool is_new = issuer != candidates.end() && !std::ranges::contains(issuers, *issuer);
     below = is_new ? issuers.emplace_back(*issuer) : nullptr;
   }
   take_openssl_error();  // of the signatures that did not match

@@ -34,7 +34,7 @@ struct Location {
   bool is_witness = false;             // Member::witness
 
   [[nodiscard]] bool is_at(const env::Address& at) const {
-    return address == at || std::ranges::find(others, at) != others.end();
+    return address == at || std::ranges::contains(others, at);
   }
 
   friend bool operator==(const Location&, const Location&) = default;

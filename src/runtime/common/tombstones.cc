@@ -19,7 +19,7 @@ Result<void> Tombstones::load() {
   QUORATE_RETURN_IF_ERROR(entries);
   for (const env::DirectoryEntry& entry : entries.value()) {
     // A name with a dot belongs to a temporary file of an interrupted write.
-    if (!entry.name.starts_with(kTombstonePrefix) || entry.name.find('.') != std::string::npos) {
+    if (!entry.name.starts_with(kTombstonePrefix) || entry.name.contains('.')) {
       continue;
     }
     const std::string path = env::join(directory_, entry.name);

@@ -135,7 +135,7 @@ const DiscoveryAnswer* find_answer_that_knows(NodeId node, ClusterId cluster,
                                               const std::vector<DiscoveryAnswer>& answers) {
   const auto found = std::ranges::find_if(answers, [&](const DiscoveryAnswer& answer) {
     return answer.report && answer.report.value().cluster == cluster &&
-           std::ranges::count(answer.report.value().known_nodes, node) > 0;
+           std::ranges::contains(answer.report.value().known_nodes, node);
   });
   return found != answers.end() ? &*found : nullptr;
 }

@@ -96,7 +96,7 @@ Result<Configuration> read_configuration(env::Files& files, const std::string& d
                                          GroupId group) {
   const auto opened = open_intact_log(files, directory);
   QUORATE_RETURN_IF_ERROR(opened);
-  if (std::ranges::count(opened->groups, group) == 0) {
+  if (!std::ranges::contains(opened->groups, group)) {
     return Configuration{};
   }
   const auto held = opened->wal->recover(group, 0);

@@ -516,7 +516,7 @@ void Applier::on_remake_snapshot(GroupId group, GroupState& state, RemakeSnapsho
   // If the snapshot has no files, it is only a flushed state (see begin_flush), and another member
   // needs a snapshot with files. If it has files, they are corrupt.
   const auto kept = snapshots_.list(group);
-  const bool was_there = kept && std::ranges::count(kept.value(), remake.last) > 0;
+  const bool was_there = kept && std::ranges::contains(kept.value(), remake.last);
   const RuntimeEvent::Fields fields{{"snapshot", describe(remake.last)}};
   if (was_there) {
     log_note(observer_, group, "a snapshot is corrupt; taking a new one", fields);

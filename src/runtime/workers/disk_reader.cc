@@ -159,7 +159,7 @@ Instant DiskReader::check_transfers() {
   std::vector<NodeId> away;
   interrupted_.take(away);
   for (auto& [to, transfer] : transfers_) {
-    transfer.interrupted |= std::ranges::find(away, to.second) != away.end();
+    transfer.interrupted |= std::ranges::contains(away, to.second);
   }
   const Instant now = env_.now();
   Instant next = kNever;
@@ -284,7 +284,7 @@ void DiskReader::report_corrupt(const SnapshotName& snapshot, const Error& error
       !counts_as_corrupt(snapshot, error)) {
     return;
   }
-  if (std::ranges::find(corrupt_snapshots_, snapshot) == corrupt_snapshots_.end()) {
+  if (!std::ranges::contains(corrupt_snapshots_, snapshot)) {
     std::erase_if(corrupt_snapshots_, [&](const auto& old) { return old.group == snapshot.group; });
     corrupt_snapshots_.push_back(snapshot);
   }
