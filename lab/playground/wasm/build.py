@@ -23,7 +23,8 @@ from excerpts import find_excerpts
 
 ROOT = Path(__file__).resolve().parents[3]
 TREE = Path("build/wasm")
-COMPILER = ["clang++-22", "--target=wasm32-wasi", "-Os"]
+# Clang has deprecated this name of the target, but Debian 12's wasi-libc has no other.
+COMPILER = ["clang++-22", "--target=wasm32-wasi", "-Wno-deprecated", "-Os"]
 COMPILE = ["-std=c++23", "-fno-rtti", "-w", "-I.", "-Isrc", "-Iinclude", "-include", "lab/playground/wasm/planted_bug.h"]
 LINK = ["-mexec-model=reactor", "-Wl,--strip-all,--stack-first,-z,stack-size=262144"]
 # Each unit is compiled as one file.
