@@ -15,6 +15,15 @@ set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # Quorate has no C++ modules, and the scan 
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_COLOR_DIAGNOSTICS ON)
 
+# Clang uses the standard library of the system's GCC, which can be much older.
+include(CheckCXXSymbolExists)
+check_cxx_symbol_exists(__cpp_lib_ranges_contains version QUORATE_HAVE_CXX23_LIBRARY)
+if(NOT QUORATE_HAVE_CXX23_LIBRARY)
+  unset(QUORATE_HAVE_CXX23_LIBRARY CACHE)
+  message(FATAL_ERROR "The standard library of ${CMAKE_CXX_COMPILER} lacks C++23. To select that of GCC 16, add "
+                      "--gcc-install-dir=DIRECTORY to CMAKE_CXX_FLAGS.")
+endif()
+
 # The user or a preset (CMakePresets.json) chooses the optimization, and whether warnings are errors. Without a choice,
 # the build is optimized. NDEBUG does not disable Quorate's assertions.
 if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES AND NOT CMAKE_CXX_FLAGS MATCHES "(^| )-O")

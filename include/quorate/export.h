@@ -2,7 +2,7 @@
 #pragma once
 
 #if __cplusplus < 202302L
-#error "Quorate's headers are C++23: add -std=c++23, or target_compile_features(... cxx_std_23)"
+#error "Quorate's headers are C++23: use GCC 16 or Clang 22, and add -std=c++23 or cxx_std_23"
 #include "quorate/needs_cxx23.h"  // does not exist, so that the compiler stops here
 #endif
 

@@ -55,6 +55,12 @@ def test_a_system_with_an_old_tool_installs_nothing(folder, tool, script, compla
     assert not (folder / "apt.log").exists()
 
 
+def test_another_linux_also_reports_an_old_tool(folder):
+    programs = apt(folder) | {"c++": "", "python3": "", "cmake": "echo cmake version 3.31.6"}
+    done = imitate(folder, "scripts/setup build", {"/etc/os-release": "ID=fedora"}, programs)
+    assert done.returncode == 1 and "needs CMake 4.4 or later" in done.stderr
+
+
 def test_only_contributors_need_node(folder):
     done = imitate(folder, "scripts/setup build test", {"/etc/os-release": UBUNTU}, apt(folder) | {"node": "exit 127"})
     assert done.returncode == 0, done.stderr
@@ -77,7 +83,8 @@ def test_another_linux_gets_one_command(folder, release, groups, command):
 
 
 def test_a_missing_library_leads_to_the_same_command(folder):
-    programs = {"cmake": "exit 1", "c++": "", "python3": "", "nproc": "echo 2"}
+    programs = {"cmake": 'echo cmake version 4.4.0; [ "$1" = --version ]', "g++": "echo 16.1.0", "c++": "", "python3": "",
+                "nproc": "echo 2"}
     done = imitate(folder, "bash -c 'scripts/setup build && scripts/dev/build'", {"/etc/os-release": "ID=fedora"}, programs)
     assert done.returncode == 1 and "sudo dnf install" in done.stderr and "scripts/setup" not in done.stderr
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from harness import ROOT, output_of, until
 
-TOOLS = "systemd,dbus,etcd-server,etcd-client,gcc,libc6-dev,make,pkgconf,curl,man-db,bash-completion,zsh"
+TOOLS = "systemd,dbus,etcd-server,etcd-client,g++,make,pkgconf,curl,man-db,bash-completion,zsh"
 ENVIRONMENT = ("PATH=/usr/local/bin:/usr/sbin:/usr/bin", "LANG=C.UTF-8", "DEBIAN_FRONTEND=noninteractive")
 run_slow = functools.partial(output_of, timeout=1200)
 

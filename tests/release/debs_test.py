@@ -203,6 +203,10 @@ def test_programs_compile_with_the_library(debian):
     shutil.copytree(ROOT / "tests/packages", host.root / "src")
     run("apt-get install -y /dist/libquorate*.deb")
     assert "applied hello" in run("cd /src; gcc consumer.c $(pkg-config --cflags --libs quorate); ./a.out")
+    private = re.search(r"`(/usr/lib/\S+/libstdc.*?)`", (ROOT / "docs/server/debian.md").read_text())[1]
+    host.write("/src/old.cc", "#include <iostream>\nauto& greeted = std::cout << 2011;\n")
+    assert "applied hello" in run(f"""cd /src; gcc -c consumer.c
+        g++ -std=c++11 old.cc consumer.o $(pkg-config --libs quorate) {private}; ./a.out""")
     host.install_toolchain()
     # With this PATH, CMake finds the package through the link /lib.
     run("cd /src; PATH=/usr/local/bin:/bin cmake -S find_package -B build -DKIND=static; cmake --build build")

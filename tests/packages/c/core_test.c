@@ -1,4 +1,4 @@
-// Tests the core in quorate/c.h from C11: three cores elect a leader, replicate, take snapshots and
+// Tests the core in quorate/c.h from C: three cores elect a leader, replicate, take snapshots and
 // restart. Then passes invalid arguments to all functions.
 #include <quorate/c.h>
 #include <stdio.h>

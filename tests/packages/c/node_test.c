@@ -1,4 +1,4 @@
-// Tests the node in quorate/c.h from C11: nodes replicate, read, take snapshots and restart, also
+// Tests the node in quorate/c.h from C: nodes replicate, read, take snapshots and restart, also
 // when several threads use them. Then passes invalid arguments to all functions.
 #define _POSIX_C_SOURCE 200809L
 #include <arpa/inet.h>
