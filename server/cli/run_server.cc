@@ -250,21 +250,21 @@ class ServerProcess final : private MemberHost {
           check = std::async(std::launch::async, [this] { return check_folders(); });
         }
         if ((has_stop_signal_ || is_stopping_ || !folders) && !watchdog_.joinable()) {
-          exit_after(kStopTimeout + options_.election_timeout);
+          exit_after(kStopTimeout + options_.election_timeout, folders);
         }
       }
-      exit_after(restarts_ && !has_stop_signal_ ? kStopTimeout : kCloseTimeout);
+      exit_after(restarts_ && !has_stop_signal_ ? kStopTimeout : kCloseTimeout, folders);
       if (folders) {
         folders = check_folders();
       }
       if (!folders) {
-        log_.error("member stopped because a directory was replaced or removed",
-                   {{"error", folders.error().message}});
         exit_code_ = 1;
         restarts_ = false;
+        exit_after(kCloseTimeout, folders);
       }
     }
     watchdog_ = {};
+    report(folders);  // after the member's threads have ended, so that this is the last line
     if (restarts_ && !has_stop_signal_) {
       return std::nullopt;
     }
@@ -281,15 +281,24 @@ class ServerProcess final : private MemberHost {
   // The time for closing the files of a member that has stopped.
   static constexpr Duration kCloseTimeout = std::chrono::seconds{3};
 
+  // Logs the result of check_folders() if it is an error.
+  void report(const Result<void>& folders) {
+    if (!folders) {
+      log_.error("member stopped because a directory was replaced or removed",
+                 {{"error", folders.error().message}});
+    }
+  }
+
   // Ends the process after the timeout, unless `watchdog_` is replaced first. A thread that waits
   // for a hanging disk can't be interrupted. Exiting is as safe as a crash.
-  void exit_after(Duration timeout) {
-    watchdog_ = std::jthread{[this, timeout](const std::stop_token& stop) {
+  void exit_after(Duration timeout, const Result<void>& folders) {
+    watchdog_ = std::jthread{[this, timeout, folders](const std::stop_token& stop) {
       std::promise<void> stopped;
       const std::stop_callback on_stop{stop, [&stopped] { stopped.set_value(); }};
       if (stopped.get_future().wait_for(timeout) == std::future_status::timeout) {
         log_.warn("shutdown timed out, exiting without closing the WAL and the store",
                   {{"advice", "no acknowledged write is lost; check the disks for stalled I/O"}});
+        report(folders);
         exit_at_once(log_, has_stop_signal_ && exit_code_ != 1 ? 0 : 1);
       }
     }};
