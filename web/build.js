@@ -16,13 +16,12 @@ async function buildPage(page) {
   const { output } = await build({
     configFile: false,
     logLevel: "warn",
-    esbuild: { charset: "utf8" },
     build: {
       write: false,
       target: "es2022",
       modulePreload: false,
       cssCodeSplit: false,
-      rollupOptions: { input: `${page}/main.ts`, onwarn: fail },
+      rolldownOptions: { input: `${page}/main.ts`, onwarn: fail, checks: { circularDependency: true } },
     },
   });
   const script = output.find((file) => file.type === "chunk").code;

@@ -2,11 +2,9 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { transformWithEsbuild } from "vite";
+import { Core, leaderOf } from "../playground/core.ts";
 import { BUILD, ROOT, finish, test } from "./browser.js";
 
-const { code } = await transformWithEsbuild(readFileSync(`${ROOT}web/playground/core.ts`, "utf8"), "core.ts");
-const { Core, leaderOf } = await import(`data:text/javascript,${encodeURIComponent(code)}`);
 const core = await Core.load(readFileSync(`${BUILD}/playground.wasm`));
 
 // Returns a function that draws a whole number below its argument.
