@@ -45,8 +45,8 @@ function(quorate_fuzz_targets)
   add_library(fuzz_headers OBJECT "${CMAKE_BINARY_DIR}/fuzz_headers.cc")
   target_include_directories(fuzz_headers PRIVATE . src include)
   target_precompile_headers(fuzz_headers PRIVATE
-    <algorithm> <array> <charconv> <map> <memory> <optional> <set> <span> <string> <variant>
-    <vector>)
+    <algorithm> <array> <charconv> <chrono> <functional> <map> <memory> <optional> <set> <span> <string>
+    <variant> <vector>)
   foreach(module IN ITEMS base raft wire env wal)
     target_precompile_headers(quorate_${module} REUSE_FROM fuzz_headers)
   endforeach()
