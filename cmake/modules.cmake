@@ -115,6 +115,7 @@ endfunction()
 function(quorate_binary name main module)
   add_executable(${name} "${main}")
   target_link_libraries(${name} PRIVATE quorate_${module})
+  target_link_options(${name} PRIVATE LINKER:--as-needed)  # Abseil consists of dozens of shared libraries
   if(QUORATE_JEMALLOC_LIBRARY AND NOT QUORATE_SANITIZE)
     target_link_libraries(${name} PRIVATE "${QUORATE_JEMALLOC_LIBRARY}")  # docs/internals/adr/0017
   endif()
