@@ -42,6 +42,13 @@ def pytest_runtest_makereport():
         report.sections += [("Logs of the members", cluster.logs()) for cluster in Cluster.active]
 
 
+def pytest_report_teststatus(report):
+    """Names a failed test immediately, because a run that is killed or times out prints no summary."""
+    if report.failed and report.when == "call":
+        return "failed", f"\nFAILED {report.nodeid}\n", "FAILED"
+    return None
+
+
 def built_program(path):
     if not Path(path).is_file():
         pytest.exit(f"{path} does not exist; run `make build`", pytest.ExitCode.USAGE_ERROR)

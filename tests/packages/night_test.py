@@ -4,6 +4,7 @@ import re
 import shutil
 import signal
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -16,21 +17,23 @@ project(steps LANGUAGES NONE)
 enable_testing()
 foreach(name IN ITEMS first second third)
   add_test(NAME ${name} COMMAND sh -c "echo ${name} >> ../runs && test ! -e ../${name}.fails && sh ../${name}.sh")
-  set_tests_properties(${name} PROPERTIES LABELS night)
+  set_tests_properties(${name} PROPERTIES LABELS night FIXTURES_REQUIRED build)
 endforeach()
+add_test(NAME build COMMAND sh ../build.sh)
+set_tests_properties(build PROPERTIES FIXTURES_SETUP build)
 """
 
 
 @pytest.fixture
 def night(folder):
     """Returns a function that runs the command, and returns its exit code, the steps that ran, and the record."""
-    for name in "scripts/dev/night", "scripts/dev/test", "scripts/ctest":
+    for name in "scripts/dev/night", "scripts/dev/test", "scripts/ctest", "scripts/supervise":
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / name, folder / name)
     for name in "docs", "build", "tests/steps":
         (folder / name).mkdir(parents=True)
     (folder / "tests/steps/CMakeLists.txt").write_text(STEPS)
-    for name in "first", "second", "third":
+    for name in "first", "second", "third", "build":
         (folder / f"build/{name}.sh").touch()
     (folder / ".gitignore").write_text("build\n")
     output_of("sh", "-ec", "git init -q; git add .; git -c user.name=a -c user.email=a@example.com commit -qm steps", cwd=folder)
@@ -53,7 +56,6 @@ def test_a_night_fails_until_each_step_has_passed(night, folder):
     assert night("--continue")[:2] == (1, ["second"])
     fault.unlink()
     assert night("--continue") == (0, ["second"], [passed, ("passed after a failure", commit), passed])
-    assert (folder / "build/night/second.failed.log").exists()
     assert night("--continue")[:2] == (0, [])
     fault.touch()
     assert night() == (1, ["first", "second", "third"], [passed, ("FAILED", commit), passed])
@@ -69,21 +71,21 @@ def test_a_step_that_has_not_run_is_missing_and_a_changed_checkout_is_marked(nig
 
 def test_skipped_tests_are_recorded_and_are_no_pass(night, folder):
     (folder / "build/first.sh").write_text("echo 1 passed, 9 skipped in 0.1s")
-    (folder / "build/second.sh").write_text("echo 9 skipped, 1 warning in 0.1s")
-    (folder / "build/third.sh").write_text("echo 9 skipped in 0.1s; echo '1/3 Test #3: third ... Passed 0.1 sec'; false")
+    (folder / "build/second.sh").write_text("echo === 9 skipped, 1 warning in 0.1s ===")
+    (folder / "build/third.sh").write_text(r"printf '9 skipped in 0.1s\r1/3 Test #3: third ... Passed 0.1 sec\n'; false")
     code, _, rows = night()
     assert (code, [result for result, _ in rows]) == (1, ["passed (9 skipped)", "skipped", "FAILED"])
     assert night("--continue")[1] == ["second", "third"]
 
 
 def test_a_night_keeps_its_seed_until_the_next_one_begins(night, folder):
-    (folder / "build/first.sh").write_text("echo $QUORATE_NIGHT_SEED > ../seed; false")
+    (folder / "build/first.sh").write_text("echo $QUORATE_NIGHT_SEED $RC_PARAMS > ../seed; false")
     record, seed = folder / "docs/night.md", folder / "build/seed"
     night()
-    record.write_text(record.read_text().replace(f"night is {seed.read_text().strip()}", "night is 17"))
+    record.write_text(record.read_text().replace(f"night is {seed.read_text().split()[0]}", "night is 17"))
     for words, is_kept in (["--continue"], True), (["first"], True), ([], False):
         night(*words)
-        assert (seed.read_text() == "17\n") == is_kept
+        assert (seed.read_text() == "17 seed=17\n") == is_kept
 
 
 def test_the_nightly_tests_use_the_seed_of_the_night(folder):
@@ -91,17 +93,61 @@ def test_the_nightly_tests_use_the_seed_of_the_night(folder):
     assert '"--seeds" "17..2896"' in (folder / "CTestTestfile.cmake").read_text()
 
 
-@pytest.mark.parametrize("name", ["SIGINT", "SIGTERM"])
-def test_a_signal_stops_a_test_even_if_it_has_its_own_session_and_ignores_signals(night, folder, name):
-    (folder / "build/first.sh").write_text("""setsid -w sh -c 'trap "" INT TERM; echo $$ > ../pid; exec sleep 600'""")
-    pid = folder / "build/pid"
+def test_a_record_without_a_seed_is_not_continued(night, folder):
+    night()
+    record = folder / "docs/night.md"
+    record.write_text(re.sub("The seed .*", "", record.read_text()))
+    assert night("--continue")[1] == ["first", "second", "third"]
+
+
+def test_a_failed_build_is_logged_and_erases_no_earlier_failure(night, folder):
+    (folder / "build/first.sh").write_text("echo wrong answer; false")
+    night("first")
+    (folder / "build/build.sh").write_text("echo syntax error; false")
+    code, _, rows = night("--continue")
+    assert (code, [result for result, _ in rows]) == (1, ["not run after a failure", "not run", "not run"])
+    assert "syntax error" in (folder / "build/night/build.log").read_text()
+    assert "wrong answer" in (folder / "build/night/first.log").read_text()
+
+
+# Starts a process that has its own session, loses its parent and ignores signals.
+DAEMON = """setsid -f sh -c 'trap "" INT TERM; echo $$ > ../pid; exec sleep 600' >/dev/null 2>&1
+until test -s ../pid; do sleep 0.1; done
+"""
+
+
+def daemon_is_running(folder):
+    return Path("/proc", (folder / "build/pid").read_text().strip(), "cwd").exists()  # a zombie has no working directory
+
+
+def test_a_night_leaves_no_process_behind(night, folder):
+    (folder / "build/first.sh").write_text(DAEMON)
+    assert night()[0] == 0
+    assert not daemon_is_running(folder)
+
+
+@pytest.mark.parametrize("name, code", [("SIGINT", 130), ("SIGTERM", 143), ("SIGKILL", -9)])
+def test_a_signal_stops_all_processes_and_the_interruption_is_recorded(night, folder, name, code):
+    (folder / "build/first.sh").write_text(DAEMON + "echo wrong answer; exec sleep 600")
+    log = folder / "build/night/first.log"
     with background("scripts/dev/night", "first", cwd=folder, stdout=subprocess.DEVNULL) as runner:
-        until(lambda: pid.exists() and pid.read_text())
+        until(lambda: log.exists() and "wrong answer" in log.read_text())
         runner.send_signal(signal.Signals[name])
-        assert runner.wait(TIMEOUT) == 128 + signal.Signals[name]
-    process = Path("/proc", pid.read_text().strip())
-    until(lambda: not (process / "cwd").exists())  # a zombie has no working directory
-    assert "| `first` | not run |" in (folder / "docs/night.md").read_text()
+        assert runner.wait(TIMEOUT) == code
+    assert name == "SIGKILL" or not daemon_is_running(folder)
+    output_of("flock", folder / "build/night", "true")
+    assert not daemon_is_running(folder)
+    assert "| `first` | unfinished |" in (folder / "docs/night.md").read_text()
+    (folder / "build/first.sh").write_text("")
+    assert night("first")[2][0][0] == "passed after an interruption"
+    assert "wrong answer" in log.read_text()
+
+
+def test_pytest_names_a_failed_test_before_it_runs_the_next_one(folder):
+    shutil.copy(ROOT / "tests/conftest.py", folder)
+    (folder / "a_test.py").write_text("import os\ndef test_first(): assert False\ndef test_second(): os._exit(1)\n")
+    done = run(sys.executable, "-m", "pytest", "-q", cwd=folder, env={"PYTHONPATH": f"{ROOT}/tests:{ROOT}/scripts"})
+    assert "FAILED a_test.py::test_first\n" in done.stdout
 
 
 def test_a_commit_during_a_step_is_marked(night, folder):
