@@ -27,10 +27,11 @@ function(quorate_fuzz name)
 
   # CI and the nightly tests set different times in QUORATE_FUZZ_SECONDS. A target also fails if an input takes two
   # minutes or allocates 512 MB. With a small quarantine, AddressSanitizer reuses freed memory, which is much faster.
+  # The inputs in `found` are part of the corpus, so a target keeps failing until its bug is fixed.
   file(MAKE_DIRECTORY "${CMAKE_BINARY_DIR}/corpus/${name}" "${CMAKE_BINARY_DIR}/found")
   add_test(NAME ${name} WORKING_DIRECTORY "${CMAKE_BINARY_DIR}" COMMAND sh -c
     "exec bin/${name} -max_total_time=\${QUORATE_FUZZ_SECONDS:-5} -max_len=4096 -timeout=120 -malloc_limit_mb=512 \
-     -artifact_prefix=found/${name}- corpus/${name} '${PROJECT_SOURCE_DIR}/tests/fuzz/corpus/${name}'")
+     -artifact_prefix=found/${name}- corpus/${name} found '${PROJECT_SOURCE_DIR}/tests/fuzz/corpus/${name}'")
   set_tests_properties(${name} PROPERTIES
     TIMEOUT 3600 ENVIRONMENT "ASAN_OPTIONS=quarantine_size_mb=4;UBSAN_OPTIONS=print_stacktrace=1")
 endfunction()
