@@ -33,6 +33,9 @@ def number(value):
 def steps_of(path):
     """Returns the results of a run by server and step. The second `steady` replaces the first, which is a pause."""
     lines = [line for line in map(json.loads, Path(path).read_text().splitlines()) if line["kind"] == "step"]
+    for line in lines:
+        if line["error"]:
+            sys.exit(f"{path}: the step {line['step']} of {line['server']} failed, so its figures are invalid: {line['error']}")
     return {(line["server"], line["step"]): line for line in lines}
 
 

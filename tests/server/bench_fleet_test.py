@@ -12,6 +12,7 @@ from xml.etree import ElementTree
 
 import pytest
 
+import bench_compare
 from harness import output_of, run
 
 TINY = "--nodes 1000 --pods 1000"
@@ -102,6 +103,19 @@ def test_the_error_without_etcd_names_the_package(quorate_lab):
     done = run(quorate_lab, "bench", "fleet", env={"PATH": "/nowhere"})
     assert done.returncode == 1
     assert "etcd-server" in done.stderr
+
+
+def test_the_comparison_prints_medians_and_ranges_and_rejects_a_failed_step(folder):
+    def save_run(value, error=""):
+        figures = {figure: value for _, _, figure in bench_compare.ROWS}
+        lines = [{"kind": "step", "server": "etcd", "step": step, "error": error, **figures} for _, step, _ in bench_compare.ROWS]
+        (folder / f"{value}.json").write_text("\n".join(map(json.dumps, lines)))
+        return folder / f"{value}.json"
+
+    runs = [save_run(value) for value in (9876, 1.5, 20)]
+    assert "| peak writes per second | 20 (1.5 to 9,880) |" in output_of(bench_compare.__file__, *runs)
+    done = run(bench_compare.__file__, *runs, save_run(0, error="refused"))
+    assert (done.returncode, done.stdout) == (1, "") and "0.json" in done.stderr
 
 
 def test_a_lost_write_fails_the_run(quorate_lab):
