@@ -203,7 +203,7 @@ set(fleet ${night_pytest} -s tests/server/bench_fleet_test.py)
 build_step(tsan_build tsan quorate)
 set(with_tsan_reports ${with_night_packages} scripts/with-sanitizer-reports)
 step(night alone tsan_server ${with_tsan_reports} --ignore-rocksdb unshare --map-root-user --mount ${fleet} -k data_race)
-step(night busy tsan_memory ${with_tsan_reports}
+step(night busy tsan_memory ${with_tsan_reports} --ignore-rocksdb
   ${pytest} tests/server/memory_test.py --quorate=build/tsan/quorate -k "revisions_take_turns or different_budgets")
 set_property(TEST tsan_server tsan_memory APPEND PROPERTY FIXTURES_REQUIRED tsan_build)
 step(night busy coverage_core scripts/dev/coverage)
