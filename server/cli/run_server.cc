@@ -264,7 +264,8 @@ class ServerProcess final : private MemberHost {
       }
     }
     watchdog_ = {};
-    report(folders);  // after the member's threads have ended, so that this is the last line
+    // The member's threads have ended, so this is the last line of the log.
+    log_directory_error(folders);
     if (restarts_ && !has_stop_signal_) {
       return std::nullopt;
     }
@@ -282,7 +283,7 @@ class ServerProcess final : private MemberHost {
   static constexpr Duration kCloseTimeout = std::chrono::seconds{3};
 
   // Logs the result of check_folders() if it is an error.
-  void report(const Result<void>& folders) {
+  void log_directory_error(const Result<void>& folders) {
     if (!folders) {
       log_.error("member stopped because a directory was replaced or removed",
                  {{"error", folders.error().message}});
@@ -298,7 +299,7 @@ class ServerProcess final : private MemberHost {
       if (stopped.get_future().wait_for(timeout) == std::future_status::timeout) {
         log_.warn("shutdown timed out, exiting without closing the WAL and the store",
                   {{"advice", "no acknowledged write is lost; check the disks for stalled I/O"}});
-        report(folders);
+        log_directory_error(folders);
         exit_at_once(log_, has_stop_signal_ && exit_code_ != 1 ? 0 : 1);
       }
     }};
