@@ -238,7 +238,7 @@ auto Group::read(Request query, ReadKind kind, const RequestOptions& options) co
   static_assert(kNamesMachine,
                 "the parameter of a query must be a const reference to your state machine, such as "
                 "[](const Counter& counter), and not auto");
-  using Machine = typename detail::QueryTraits<Request>::MachineType;
+  using Machine = detail::QueryTraits<Request>::MachineType;
   using Value = decltype(detail::run_query<Machine>(query, {}, nullptr));
   return Future<Value>::of([&](Callback<Value> done) {
     submit_read(

@@ -40,7 +40,7 @@ void each_line(int in, const std::function<bool(const std::string&)>& take) {
 
 // Ignores errors. They mean that the other process has closed the pipe, and will kill this one.
 void LineWriter::say(const std::string& line) {
-  const std::lock_guard hold{mutex_};
+  const std::scoped_lock hold{mutex_};
   if (out_ >= 0) {
     const std::string whole = line + "\n";
     either_is_legal(::write(out_, whole.data(), whole.size()) ==

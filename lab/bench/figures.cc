@@ -7,6 +7,7 @@
 #include <array>
 #include <cmath>
 #include <cstdio>
+#include <fstream>
 #include <sstream>
 
 #include "base/assert.h"
@@ -128,12 +129,7 @@ double micros(const timeval& time) {
 std::uint64_t resident_bytes() {
   std::uint64_t all = 0;
   std::uint64_t resident = 0;
-  if (std::FILE* file = std::fopen("/proc/self/statm", "r"); file != nullptr) {
-    if (std::fscanf(file, "%lu %lu", &all, &resident) != 2) {
-      resident = 0;
-    }
-    std::fclose(file);
-  }
+  std::ifstream{"/proc/self/statm"} >> all >> resident;
   return resident * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
 }
 

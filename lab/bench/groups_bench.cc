@@ -177,8 +177,8 @@ class ManyGroups {
       if (tags[i].empty()) {
         continue;
       }
-      const auto text = cluster_.at(i).await(tags[i], work_.busy + kAnswerTimeout);
-      const auto answer = text ? parse_load_answer(text.value()) : text.error();
+      const auto answer =
+          cluster_.at(i).await(tags[i], work_.busy + kAnswerTimeout).and_then(parse_load_answer);
       if (!answer) {
         return answer.error();
       }

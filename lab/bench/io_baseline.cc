@@ -168,7 +168,7 @@ class OwnDisk {
   explicit OwnDisk(RoundLog& log) : log_(log), thread_([this] { run(); }) {}
   ~OwnDisk() {
     {
-      const std::lock_guard hold{mutex_};
+      const std::scoped_lock hold{mutex_};
       ended_ = true;
     }
     changed_.notify_one();
@@ -179,7 +179,7 @@ class OwnDisk {
 
   void write(Batch batch, std::uint64_t last) {
     {
-      const std::lock_guard hold{mutex_};
+      const std::scoped_lock hold{mutex_};
       waiting_.emplace_back(std::move(batch), last);
     }
     changed_.notify_one();

@@ -68,7 +68,7 @@ TemporaryDirectory::~TemporaryDirectory() {
 bool is_in_memory(const std::string& directory) {
   struct statfs what{};
   return ::statfs(directory.c_str(), &what) == 0 &&
-         (what.f_type == TMPFS_MAGIC || what.f_type == RAMFS_MAGIC);
+         (what.f_type == TMPFS_MAGIC || std::cmp_equal(what.f_type, RAMFS_MAGIC));
 }
 
 Result<std::unique_ptr<LocalCluster>> LocalCluster::make(const LocalClusterSetup& setup) {

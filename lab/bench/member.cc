@@ -69,7 +69,7 @@ void Load::answered(Instant begun, const Outcome& outcome) {
     return;
   }
   {
-    const std::lock_guard hold{mutex_};
+    const std::scoped_lock hold{mutex_};
     if (!failed_.exchange(true)) {
       failure_ = "a proposal was not done: " + describe(outcome);
     }
@@ -78,7 +78,7 @@ void Load::answered(Instant begun, const Outcome& outcome) {
 }
 
 void Load::leave() {
-  const std::lock_guard hold{mutex_};
+  const std::scoped_lock hold{mutex_};
   if (--inside_ == 0) {
     left_.notify_one();
   }
@@ -93,7 +93,7 @@ class Outcomes {
  public:
   Done taker() {
     return [this](Outcome outcome) {
-      const std::lock_guard hold{mutex_};
+      const std::scoped_lock hold{mutex_};
       outcome_ = std::move(outcome);
       came_.notify_one();
     };
@@ -193,7 +193,7 @@ void MemberProcess::run(int in, int out) {
 
 void MemberProcess::on_state_change(GroupId group, const BasicStatus& at, StateChange what) {
   won_elections_ += what == StateChange::kBecameLeader ? 1 : 0;
-  const std::lock_guard hold{leading_};
+  const std::scoped_lock hold{leading_};
   if (at.role == Role::kLeader) {
     led_.insert(group);
   } else {
@@ -246,7 +246,7 @@ void MemberProcess::handle(const std::string& line) {
               std::to_string(node_->syncs()) + " " + std::to_string(usage.peak_resident_bytes) +
               " " + std::to_string(won_elections_));
   } else if (verb == "leads") {
-    const std::lock_guard hold{leading_};
+    const std::scoped_lock hold{leading_};
     answer.ok(std::to_string(led_.size()));
   } else {
     answer.error("'" + line + "' is not a request; lab/bench/member.h lists the requests");
@@ -315,7 +315,7 @@ void MemberProcess::load(const Answer& answer, const std::string& arguments) {
   }
   work.groups = {GroupId{group}};
   if (group == 0) {
-    const std::lock_guard hold{leading_};
+    const std::scoped_lock hold{leading_};
     work.groups.assign(led_.begin(), led_.end());
     work.ignores_failures = true;  // one of many groups may elect another leader
   }

@@ -243,7 +243,7 @@ class Checks {
       job.running = true;
       const auto start = Clock::now();
       auto verdict = checked(job);
-      const std::lock_guard lock{mutex_};
+      const std::scoped_lock lock{mutex_};
       job.seconds = std::chrono::duration<double>(Clock::now() - start).count();
       job.verdict = std::move(verdict);
       job.running = false;

@@ -47,7 +47,7 @@ class Sweeper {
     for (;;) {
       std::uint64_t seed = 0;
       {
-        const std::lock_guard lock{mutex_};
+        const std::scoped_lock lock{mutex_};
         if (next_ > sweep_.last || failed_ >= kMaxFailures) {
           return;
         }
@@ -70,7 +70,7 @@ class Sweeper {
   }
 
   void note(std::uint64_t seed, const SeedResult& result) {
-    const std::lock_guard lock{mutex_};
+    const std::scoped_lock lock{mutex_};
     for (const auto& [name, count] : result.counts) {
       counts_[name] += count;
     }

@@ -28,14 +28,16 @@
 namespace quorate::sim {
 
 template <class World>
-concept Explorable = std::copyable<World> && requires(const World& world, World& mutable_world,
-                                                      std::vector<typename World::Move>& moves,
-                                                      const typename World::Move& move) {
-  world.moves(moves);                                  // appends all possible moves
-  { mutable_world.make(move) } -> std::same_as<bool>;  // returns false if the move is impossible
-  { world.fingerprint() } -> std::same_as<std::uint64_t>;
-  { world.violation() } -> std::same_as<std::optional<std::string>>;
-};
+concept Explorable = std::copyable<World> &&
+                     requires(const World& world, World& mutable_world,
+                              std::vector<typename World::Move>& moves, const World::Move& move) {
+                       world.moves(moves);  // appends all possible moves
+                       {
+                         mutable_world.make(move)
+                       } -> std::same_as<bool>;  // returns false if the move is impossible
+                       { world.fingerprint() } -> std::same_as<std::uint64_t>;
+                       { world.violation() } -> std::same_as<std::optional<std::string>>;
+                     };
 
 struct SearchLimits {
   std::uint64_t states = 1'000'000'000;  // the search stops after this number of states
@@ -65,7 +67,7 @@ struct Explored {
 template <Explorable World>
 class Search {
  public:
-  using Move = typename World::Move;
+  using Move = World::Move;
 
   explicit Search(World root, SearchLimits limits = {}, SearchHeartbeat* heartbeat = nullptr)
       : root_(std::move(root)), limits_(limits), heartbeat_(heartbeat) {}
@@ -141,7 +143,7 @@ class Search {
       }
       const auto number = static_cast<std::uint32_t>(origins_.size());
       origins_.push_back({state, choice});
-      const bool keep = kept_ < static_cast<std::ptrdiff_t>(limits_.kept_worlds);
+      const bool keep = std::cmp_less(kept_, limits_.kept_worlds);
       kept_ += keep ? 1 : 0;
       next.push_back({number, keep ? std::make_unique<World>(std::move(child)) : nullptr});
     }

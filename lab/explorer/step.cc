@@ -122,7 +122,7 @@ class Words {
     return true;
   }
   std::optional<std::string_view> take_option(std::string_view name) {
-    if (!rest_.starts_with(name) || rest_.substr(name.size()).substr(0, 1) != "=") {
+    if (!rest_.starts_with(name) || !rest_.substr(name.size()).starts_with('=')) {
       return std::nullopt;
     }
     rest_.remove_prefix(name.size() + 1);
@@ -406,7 +406,7 @@ Result<Duration> parse_duration(std::string_view text) {
   const auto unit = std::ranges::find(kUnits, text.substr(digits),
                                       &std::pair<std::string_view, std::int64_t>::first);
   const bool known = count && unit != kUnits.end();
-  if (!known || *count > static_cast<std::uint64_t>(Duration::max().count() / unit->second)) {
+  if (!known || std::cmp_greater(*count, Duration::max().count() / unit->second)) {
     return invalid("'" + std::string{text} + "': expected a duration such as 300ms, 2s or 1500us");
   }
   return Duration{static_cast<std::int64_t>(*count) * unit->second};

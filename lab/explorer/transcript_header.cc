@@ -20,7 +20,7 @@ struct OptionField {
                std::uint32_t TestOptions::*>
       field;
 };
-const std::array kOptions = {
+constexpr std::array kOptions = {
     OptionField{"heartbeat_interval", &TestOptions::heartbeat_interval},
     OptionField{"election_timeout", &TestOptions::election_timeout},
     OptionField{"election_jitter", &TestOptions::election_jitter},

@@ -210,7 +210,7 @@ constexpr auto kSwitch = ServeFlag::Form::kSwitch;
 constexpr auto kDuration = ServeFlag::Form::kDuration;
 
 // etcd's feature gates, which are set with --feature-gates.
-const ServeFlag kFeatureGates[] = {
+constexpr ServeFlag kFeatureGates[] = {
     {"CompactHashCheck", kSupported, kSwitch, {}, reader::truth<&O::compact_hash_check>},
     {"InitialCorruptCheck", kSupported, kSwitch, {}, reader::truth<&O::initial_corrupt_check>},
     {"LeaseCheckpoint", kSupported, kSwitch, {}, lease_checkpoints},
@@ -280,7 +280,7 @@ Result<void> feature_gates(ServeOptions& options, const std::string& value) {
   return {};
 }
 
-const ServeFlag kFlags[] = {
+constexpr ServeFlag kFlags[] = {
     {"config-file", kSupported, kValue,
      "YAML file with these flags as keys; other flags are then ignored",
      reader::text<&O::config_file>},

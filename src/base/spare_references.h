@@ -64,6 +64,7 @@ class SpareReferences {
 
   void give_back() {
     const std::uint32_t spare = std::exchange(spare_, 0);
+    // NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): spare references imply a block
     if (spare > 0 && block_->references.fetch_sub(spare, std::memory_order_acq_rel) == spare) {
       Bytes::destroy(block_);
     }

@@ -692,7 +692,7 @@ TEST_F(ApiTest, EventsAndMetricsReportTheFirstCommand) {
   std::mutex mutex;
   std::vector<NodeEvent> events;
   options.on_event = [&](const NodeEvent& event) {
-    const std::lock_guard hold{mutex};
+    const std::scoped_lock hold{mutex};
     events.push_back(event);
   };
   auto opened = open(options);

@@ -178,7 +178,7 @@ bool are_others_faster(const Core& core, const ObservedDelays& delays, Delay del
     return false;
   }
   const SpeedTestPassed& result = delays.result;
-  const auto slow_start = static_cast<int>(std::bit_width(delay.bytes / kMinTestBytes));
+  const int slow_start = std::bit_width(delay.bytes / kMinTestBytes);
   return result.slowest <= limit_of_test_write(delay, result.bytes) &&
          result.round_trip <= delay.time / (kSpeedup + slow_start);
 }

@@ -54,9 +54,10 @@ Simulation::Simulation(ClusterOptions options, TestedMachine tested, bool record
         sim::TimelinePage::Clock::kShared);
     timeline_->add(TraceRecord{{}, "members", list + "}"}.text());
   }
+  const TestedMachine* old_machine = old();
   // All machines have power from the beginning, so that no node waits for a silent peer.
   while (members_.size() < voters_.size()) {
-    start_node(voters_, Start::kNewCluster, old() != nullptr ? *old() : tested_);
+    start_node(voters_, Start::kNewCluster, old_machine != nullptr ? *old_machine : tested_);
   }
   for (const SimulatedMember& each : members_) {
     run_until([&] { return each.machine().up() || !each.start_error().empty(); });

@@ -13,6 +13,7 @@
 namespace quorate::wal {
 namespace {
 
+// NOLINTNEXTLINE(modernize-avoid-variadic-functions): the compiler checks the format
 [[gnu::format(printf, 1, 2)]] std::string line(const char* format, ...) {
   char text[512];
   std::va_list values;

@@ -146,12 +146,14 @@ concept IsOptional = requires(T& value) {
   value.reset();
   value.emplace();
 };
+// NOLINTBEGIN(modernize-type-traits): for other types, tuple_size_v would be a compile error
 // A std::pair, std::tuple or std::array.
 template <class T>
 concept IsTuple = requires { std::tuple_size<T>::value; };
 // A std::variant.
 template <class T>
 concept IsVariant = requires { std::variant_size<T>::value; };
+// NOLINTEND(modernize-type-traits)
 
 // Returns whether all checks have passed. Unlike `&&`, it evaluates every check, so that the
 // compiler reports all mistakes at once.

@@ -128,7 +128,7 @@ ResultCheck result_check_of(std::string name, Function holds) {
       return result;
     } else if constexpr ([]<class... Listed>(Commands<Listed...>* /*list*/) {
                            return (std::is_same_v<Command, Listed> || ...);
-                         }(static_cast<typename Machine::Commands*>(nullptr))) {
+                         }(static_cast<Machine::Commands*>(nullptr))) {
       take_command<Machine>(execution.command, [&]<class Decoded>(const Decoded& command) {
         if constexpr (std::is_same_v<Decoded, Command>) {
           check(command, decode_response<ResultOf<Machine, Command>>(Outcome{execution.outcome}));

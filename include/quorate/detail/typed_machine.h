@@ -307,7 +307,7 @@ consteval bool is_valid_machine() {
                     "a command follows a newer one in Commands: add new commands at the end, and "
                     "give each a kSince");
       return all_of(is_valid_command<Machine, Listed>()..., can_be_encoded<Machine>());
-    }(static_cast<typename Machine::Commands*>(nullptr));
+    }(static_cast<Machine::Commands*>(nullptr));
   } else {
     static_assert(!sizeof(Machine),
                   "the state machine must list its commands: "
@@ -342,7 +342,7 @@ void put_command(std::string& out, const Command& command, bool is_timer = false
         }
       }
       return std::size_t{SIZE_MAX};
-    }(static_cast<typename Machine::Commands*>(nullptr));
+    }(static_cast<Machine::Commands*>(nullptr));
     static_assert(kPosition != SIZE_MAX,
                   "this command is not one of the state machine's Commands: add it at their end");
     // Timers are part of the state, which must not depend on the declarations of a program.
@@ -371,7 +371,7 @@ void take_command(std::string_view bytes, Use use, std::size_t max_memory = SIZE
   const bool is_known = [&]<class... Listed>(Commands<Listed...>* /*list*/) {
     std::uint64_t each = 0;
     return ((each++ == position && take(static_cast<Listed*>(nullptr))) || ...);
-  }(static_cast<typename Machine::Commands*>(nullptr));
+  }(static_cast<Machine::Commands*>(nullptr));
   if (!is_known) {
     throw DecodingError{"this binary does not know command number " + std::to_string(position + 1) +
                             " of " + std::string{type_name<Machine>()},

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <utility>
 
 #include "base/assert.h"
 
@@ -33,7 +34,7 @@ double Percentiles::milliseconds(double share) const {
 }
 
 Timeline::Interval& Timeline::at(Duration time) {
-  while (static_cast<std::size_t>(time / width) >= kMaxIntervals) {
+  while (std::cmp_greater_equal(time / width, kMaxIntervals)) {
     std::vector<Interval> wider((intervals.size() + 1) / 2);
     for (std::size_t i = 0; i < intervals.size(); ++i) {
       Interval& both = wider[i / 2];

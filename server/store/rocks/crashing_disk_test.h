@@ -54,14 +54,14 @@ class CrashingDisk final : public rocksdb::FileSystemWrapper {
   void promise(std::size_t position) { promised_ = position; }
   // Returns the recorded images, each with the position that was promised at its time.
   std::map<FolderImage, std::size_t> take_images() {
-    const std::lock_guard lock{mutex_};
+    const std::scoped_lock lock{mutex_};
     return std::exchange(images_, {});
   }
 
   [[nodiscard]] const char* Name() const override { return "CrashingDisk"; }
   IOStatus NewWritableFile(const std::string& path, const rocksdb::FileOptions& options,
                            std::unique_ptr<rocksdb::FSWritableFile>* file, Debug* debug) override {
-    const std::lock_guard lock{mutex_};
+    const std::scoped_lock lock{mutex_};
     IOStatus status = target()->NewWritableFile(path, options, file, debug);
     if (status.ok()) {
       *file = std::make_unique<File>(*this, path, std::move(*file));
@@ -77,7 +77,7 @@ class CrashingDisk final : public rocksdb::FileSystemWrapper {
   }
   IOStatus RenameFile(const std::string& from, const std::string& to, const IOOptions& options,
                       Debug* debug) override {
-    const std::lock_guard lock{mutex_};
+    const std::scoped_lock lock{mutex_};
     std::string replaced;
     const bool replaces = rocksdb::ReadFileToString(target(), to, &replaced).ok();
     unsynced_names_.try_emplace(to, replaces ? std::optional{replaced} : std::nullopt);
@@ -92,7 +92,7 @@ class CrashingDisk final : public rocksdb::FileSystemWrapper {
     return {};
   }
   IOStatus DeleteFile(const std::string& path, const IOOptions& options, Debug* debug) override {
-    const std::lock_guard lock{mutex_};
+    const std::scoped_lock lock{mutex_};
     IOStatus status = target()->DeleteFile(path, options, debug);
     record_if_manifest(path);
     return status;
@@ -111,7 +111,7 @@ class CrashingDisk final : public rocksdb::FileSystemWrapper {
     }
     IOStatus PositionedAppend(const rocksdb::Slice& data, std::uint64_t offset,
                               const IOOptions& options, Debug* debug) override {
-      const std::lock_guard lock{disk_.mutex_};
+      const std::scoped_lock lock{disk_.mutex_};
       const bool fails = disk_.failing_writes_ > 0 ||
                          (path_.ends_with(".sst") && offset + data.size() > disk_.room_);
       IOStatus status = target()->PositionedAppend(
@@ -126,7 +126,7 @@ class CrashingDisk final : public rocksdb::FileSystemWrapper {
       return status;
     }
     IOStatus Sync(const IOOptions& options, Debug* debug) override {
-      const std::lock_guard lock{disk_.mutex_};
+      const std::scoped_lock lock{disk_.mutex_};
       disk_.synced_bytes_[path_] = GetFileSize(options, debug);
       disk_.record_if_manifest(path_);
       return {};
@@ -143,7 +143,7 @@ class CrashingDisk final : public rocksdb::FileSystemWrapper {
     Folder(CrashingDisk& disk, const std::string& path) : disk_(disk), prefix_(path + "/") {}
 
     IOStatus Fsync(const IOOptions& /*options*/, Debug* /*debug*/) override {
-      const std::lock_guard lock{disk_.mutex_};
+      const std::scoped_lock lock{disk_.mutex_};
       std::erase_if(disk_.unsynced_names_,
                     [this](const auto& name) { return name.first.starts_with(prefix_); });
       return {};

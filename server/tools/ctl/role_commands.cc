@@ -16,7 +16,7 @@ namespace {
 
 namespace pb = etcdserverpb;
 
-const std::string kOpenEnd(1, '\0');
+constexpr std::string_view kOpenEnd{"\0", 1};
 
 std::string permission_line(const authpb::Permission& permission) {
   const std::string& key = permission.key();
@@ -109,9 +109,9 @@ std::pair<std::string, std::string> range_of(const Context& context, std::size_t
     return {key, {}};
   }
   if (key.empty()) {
-    return {kOpenEnd, kOpenEnd};
+    return {std::string{kOpenEnd}, std::string{kOpenEnd}};
   }
-  return {key, has_prefix ? end_of_prefix(key) : kOpenEnd};
+  return {key, has_prefix ? end_of_prefix(key) : std::string{kOpenEnd}};
 }
 
 authpb::Permission::Type type_of(const std::string& word) {

@@ -285,7 +285,7 @@ void Connection::write_some() {
     return;
   }
   sent(static_cast<std::size_t>(taken));
-  full_ = static_cast<std::size_t>(taken) < requested;
+  full_ = std::cmp_less(taken, requested);
 }
 
 void Connection::sent(std::size_t bytes) {

@@ -31,7 +31,7 @@ template <class T>
 class Awaited {
  public:
   void set(T value) {
-    const std::lock_guard hold{mutex_};
+    const std::scoped_lock hold{mutex_};
     value_ = std::move(value);
     changed_.notify_all();
   }

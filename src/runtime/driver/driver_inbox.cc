@@ -51,7 +51,7 @@ bool DriverInbox::post_command(const BatchKey& key, CommandBytes command, Propos
   if (batch == nullptr || !batch->has_room(key, 1, bytes, limits_)) {
     batch = &std::get<CommandBatch>(tasks_.emplace_back(std::in_place_type<CommandBatch>, key));
   }
-  Bytes* own = std::get_if<Bytes>(&command);
+  auto* own = std::get_if<Bytes>(&command);
   batch->add(own != nullptr ? std::move(*own) : batch->copy(std::get<std::string_view>(command)),
              std::move(proposal));
   command_bytes_ += bytes;

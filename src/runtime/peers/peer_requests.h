@@ -97,7 +97,7 @@ class PeerRequests {
   // can be repeated. The handler is called on the event loop.
   template <class Request, class TypedHandler>
   void handle(TypedHandler handler) {
-    using Response = typename Request::Response;
+    using Response = Request::Response;
     handle_kind(Request::kKind, [handler = std::move(handler)](NodeId from, const Bytes& body,
                                                                Respond respond) {
       Request request;

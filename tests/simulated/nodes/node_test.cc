@@ -45,11 +45,11 @@ class EventRecorder final : public RuntimeObserver {
     }
   }
   void note(const std::string& text) {
-    const std::lock_guard hold{mutex_};
+    const std::scoped_lock hold{mutex_};
     text_ += text + "\n";
   }
   std::string text() {
-    const std::lock_guard hold{mutex_};
+    const std::scoped_lock hold{mutex_};
     return text_;
   }
 
