@@ -16,13 +16,15 @@ ROWS = [
     ("median latency at 550 writes per second, ms", "steady", "p50_ms"),
     ("p99 latency at that rate, ms", "steady", "p99_ms"),
     ("CPU time per write at that rate, us", "steady", "cpu_us_per_write"),
-    ("resident memory per member at that rate, MiB", "steady", "peak_resident_mib"),
     ("peak linearizable reads per second", "reads", "read_rate"),
     ("CPU time for a paginated 400 MB list, s", "pages", "cpu_s"),
     ("CPU time for the same list in one response, s", "list", "cpu_s"),
     ("restart of a member after `kill -9`, s", "restart", "took_s"),
     ("new leader after `kill -9` of the leader, s", "kill-leader", "took_s"),
     ("slowest write during that failover, ms", "kill-leader", "max_ms"),
+    ("resident memory per member just after loading, MiB", "steady", "peak_resident_mib"),
+    ("resident memory per member at the end of the run, MiB", "saturate", "peak_resident_mib"),
+    ("the same without mapped files, MiB", "saturate", "anonymous_mib"),
 ]
 
 
