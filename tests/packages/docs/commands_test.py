@@ -23,7 +23,7 @@ ELSEWHERE = ("docs/library/tutorial.md", "docs/library/c-abi.md")
 # tests/server/guide_test.py runs the commands that need several hosts.
 ELSEWHERE += tuple(f"docs/server/{page}.md" for page in (*PAGES, "back-up-etcd"))
 LISTED = re.compile(r"(\./dev mutants|pytest)\b")
-LONG = re.compile(r"\./dev (bench(?= chart| cloud)|fuzz|night|portable|test|transcripts)\b")
+LONG = re.compile(r"\./dev (bench(?= compare| cloud)|fuzz|night|portable|test|transcripts)\b")
 CLIENT = re.compile(r"^(etcdctl|quorate ctl|quorate top) ", re.M)
 # When a server has printed one of these lines, it has created its directory and can be restarted.
 BEGUN = re.compile(b"ready to serve client requests|cannot connect to")
