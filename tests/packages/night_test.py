@@ -93,6 +93,12 @@ def test_the_nightly_tests_use_the_seed_of_the_night(folder):
     assert '"--seeds" "17..2896"' in (folder / "CTestTestfile.cmake").read_text()
 
 
+def test_the_output_of_a_failed_step_is_not_mistaken_for_that_of_ctest(night, folder):
+    (folder / "build/first.sh").write_text("echo 99: text; echo '2/3 Test #2: second ... Passed 0.1 sec'; false")
+    (folder / "build/second.fails").touch()
+    assert [result for result, _ in night()[2]] == ["FAILED", "FAILED", "passed"]
+
+
 def test_a_record_without_a_seed_is_not_continued(night, folder):
     night()
     record = folder / "docs/night.md"
