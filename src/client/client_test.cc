@@ -280,9 +280,9 @@ TEST_F(RemoteClientTest, AnotherClientCannotUseOrCloseASession) {
   });
   const Client<Account> ann{{client_ports_[0]}, {.timeout = 5min, .tls = certificate_of("ann")}};
   const Index index = ann.propose(Deposit{5}).get().outcome.position.index;
-  wait_until([&] { return status(1).committed >= index; });
-  const std::string body =
-      account(1).group().read_log(index).get()->at(0).bytes.substr(detail::kTimedHeadBytes);
+  const auto read_log = [&] { return account(1).group().read_log(index).get().value(); };
+  wait_until([&] { return !read_log().empty(); });
+  const std::string body = read_log().at(0).bytes.substr(detail::kTimedHeadBytes);
   ASSERT_EQ(body.substr(0, 4),
             "\x03"
             "ann");
