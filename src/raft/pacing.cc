@@ -9,10 +9,14 @@ Index last_for(const Core& core, const Leader& leader, const Progress& peer) {
   if (!core.is_witness(peer.id())) {
     return last;
   }
+  const LeaderHealth::Sample& sample = leader.health.sample;
   const auto gets_it = [&](const Progress& other) {
+    // The sample also covers entries that the leader can't send yet, because a window is full.
+    const Instant waiting_since =
+        std::min(other.oldest_inflight(), other.match() < sample.last ? sample.began : kNever);
     const bool keeps_up = other.pace() == ProgressState::kReplicate &&
                           other.next() > peer.match() &&
-                          other.oldest_inflight() > core.now - core.options.election_timeout / 2;
+                          waiting_since > core.now - core.options.election_timeout / 2;
     return keeps_up && !core.is_witness(other.id()) ? last : Index{};
   };
   return reached(core, leader, last, gets_it) == last ? core.log.committed() : core.log.stable();

@@ -80,7 +80,7 @@ inline bool should_send_commit(const Core& core, const Progress& peer) {
 // candidate that lacks one of its entries. If it were ahead of the other followers, the group could
 // not replace the leader. So it receives only committed entries, as long as the other voters form a
 // majority without it. A voter does not count for this majority if it is silent, is behind the
-// witness, or has let an append wait for half an election timeout. Otherwise, the witness receives
+// witness, or has let an entry wait for half an election timeout. Otherwise, the witness receives
 // the entries that are durable on the leader, so that it can still vote for this leader after a
 // crash.
 [[gnu::cold, gnu::noinline]] Index last_for(const Core& core, const Leader& leader,

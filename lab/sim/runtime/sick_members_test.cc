@@ -74,6 +74,19 @@ TEST_P(EachSickness, ASickFollowerCausesNoElection) {
   }
 }
 
+// With a small window, the follower answers each append in time, but falls further and further
+// behind.
+TEST_P(EachSickness, AWitnessReplacesASickFollower) {
+  for (const std::uint32_t window : {1U, Options{}.max_inflight_messages}) {
+    const auto add_witness = [window](ClusterSetup& setup) {
+      setup.witness = true;
+      setup.core.max_inflight_messages = window;
+      setup.core.max_append_bytes = 1;
+    };
+    EXPECT_EQ(run_sick({GetParam(), Victim::kFollower}, 1, add_witness).wrong, "") << window;
+  }
+}
+
 TEST_P(EachSickness, NoLeaderHandsOverIfAllMembersAreSick) {
   EXPECT_EQ(run_sick({GetParam(), Victim::kAll, 60s}, 1).wrong, "");
 }

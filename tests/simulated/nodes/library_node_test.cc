@@ -98,6 +98,29 @@ TEST(LibraryNodes, AWitnessCompactsItsLogAlthoughTheMembersOnlyFlush) {
   EXPECT_GT(cluster.await(cluster.group(kWitness).status())->snapshot, Index{});
 }
 
+// The first group fills the node's window for the voter, so the second one can't send it anything.
+TEST(LibraryNodes, AWitnessReplacesAVoterWhoseWindowAnotherGroupHasFilled) {
+  constexpr NodeId kLeader{1};
+  constexpr GroupId kOther{2};
+  LibraryCluster cluster{1, [&](NodeId, NodeOptions& options, env::Files& files) -> Node::Machines {
+                           options.members[0].priority = 1;
+                           options.members[2].witness = true;
+                           options.groups = {kFirstGroup, kOther};
+                           options.segment_bytes = NodeOptions{}.segment_bytes;
+                           return [&files](GroupId) { return std::make_unique<Registers>(files); };
+                         }};
+  const auto put = [&](GroupId group, std::size_t bytes) {
+    const auto command = Registers::command(sim::Act::kPut, "k", std::string(bytes, 'x'));
+    return cluster.await(cluster.node(kLeader).group(group).propose(command.text()));
+  };
+  cluster.world.run_for(10s);  // node 1 now leads both groups
+  cluster.machine(NodeId{2}).hang_disk(true);
+  ASSERT_TRUE(put(kFirstGroup, Budgets{}.window_bytes / 2).done());
+  const Instant began = cluster.world.now();
+  EXPECT_TRUE(put(kOther, 1).done());
+  EXPECT_LT(cluster.world.now() - began, NodeOptions{}.election_timeout);
+}
+
 TEST(LibraryNodes, AStopWaitsForAReadOfTheLog) {
   LibraryCluster cluster{2};
   ASSERT_TRUE(cluster.append("a").done());
