@@ -248,9 +248,12 @@ TEST(RocksEngine, ScansTheKeysOfAllColumnFamiliesInOrder) {
 
 TEST(RocksEngine, OnlyTheOwnerMayAccessItsFolder) {
   const TestFolder location;
-  RocksEngine engine{location / "map"};
-  ASSERT_TRUE(engine.open().has_value());
-  EXPECT_EQ(fs::status(location / "map").permissions(), fs::perms::owner_all);
+  for (const char* start : {"first start", "restart"}) {
+    RocksEngine engine{location / "map"};
+    ASSERT_TRUE(engine.open().has_value()) << start;
+    EXPECT_EQ(fs::status(location / "map").permissions(), fs::perms::owner_all) << start;
+    fs::permissions(location / "map", fs::perms::all);
+  }
 }
 
 TEST(RocksEngine, AViewReturnsManyValuesInTheRequestedOrderAfterTheirRemoval) {

@@ -35,10 +35,12 @@ TEST_F(RaftDriverTest, WaitingCommandsCountAgainstTheLimitUntilAStopRefusesThem)
 TEST_F(RaftDriverTest, AFailedDiskStopsAllGroupsAndEndsTheirCreation) {
   RaftDriver driver{context_, 0};
   inbox_.post(AddReplica{make_replica(kOne)});
-  inbox_.post(CreateReplica{kTwo, three_voters(), {}, record()});
+  inbox_.post(AddReplica{make_replica(kTwo)});
+  inbox_.post(CreateReplica{GroupId{3}, three_voters(), {}, record()});
   inbox_.post(DiskStatus{DiskStatus::DiskState::kBroken, "EIO"});
   driver.work();
   EXPECT_TRUE(driver.find(kOne)->raft().basic_status().stopped);
+  EXPECT_TRUE(driver.find(kTwo)->raft().basic_status().stopped);
   EXPECT_THAT(outcomes_, ElementsAre(HasStatus(OutcomeStatus::kUnknown)));
 }
 

@@ -94,6 +94,23 @@ TEST_F(NodeScenarios, Scenario25APausedLeaderReadsTheWritesOfItsSuccessor) {
 
 // After a restart, only the newest part of a long log is in memory, and the state machines begin
 // with an empty state.
+// A paused leader closes no connections, so only the timeout detects its failure.
+TEST_F(NodeScenarios, AFailoverUsuallyTakesOneElectionTimeout) {
+  const Options defaults;
+  int in_time = 0;
+  for (int failover = 0; failover < 20; ++failover) {
+    put_until_done("a", "1");
+    const std::size_t old = leader();
+    const Instant failed = world.now();
+    machine(old).pause();
+    ASSERT_TRUE(replaced(old));
+    in_time += world.now() - failed <= defaults.election_timeout + defaults.election_jitter ? 1 : 0;
+    machine(old).resume();
+    world.run_for(2s);
+  }
+  EXPECT_GE(in_time, 16) << "a split vote takes longer";
+}
+
 TEST_F(NodeScenarios, ALogThatIsLargerThanItsWindowInMemoryIsAppliedAfterAPowerFailure) {
   const std::string large(200'000, 'x');
   for (int i = 0; i < 12; ++i) {
