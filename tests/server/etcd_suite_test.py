@@ -26,6 +26,9 @@ TIMEOUT = "90s"  # some tests wait forever for a log message
 OWN_NETWORK = ["unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
 AT_ONCE = 3
 ALONE = ("TestCtlV3Elect", "TestCtlV3Lock")  # these tests run alone, because they give etcdctl only 200 ms to start
+# The suite checks its own process for leaked goroutines, and would mistake a running finalizer for one. GOGC=off prevents
+# finalizers.
+ENVIRONMENT = {"PATH": os.environ["PATH"], "EXPECT_DEBUG": "1", "GOGC": "off"}
 
 # The programs that the tests start. setpriv ends the servers that a failed test leaves behind.
 ETCD = """#!/bin/sh
@@ -68,7 +71,7 @@ def passes(test, prefix):
         (root / "integration/fixtures").symlink_to(BUILD / "fixtures")
         done = subprocess.run([*prefix, BUILD / "suite", "-test.v", f"-test.timeout={TIMEOUT}", f"-test.run=^{test}$"],
                               cwd=root / "tests/e2e", stdin=subprocess.DEVNULL, stdout=output, stderr=output, check=False,
-                              env={"PATH": os.environ["PATH"], "TMPDIR": str(root / "tmp"), "EXPECT_DEBUG": "1"})
+                              env=ENVIRONMENT | {"TMPDIR": str(root / "tmp")})
     # A test that skips itself has not passed.
     return done.returncode == 0 and f"--- PASS: {test} " in log.read_text(errors="replace")
 
