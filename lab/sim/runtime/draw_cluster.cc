@@ -21,6 +21,11 @@ void draw_sickness(ClusterSetup& setup, Random& random) {
     const auto victim =
         random.one_in(3) ? SickPhase::Victim::kFollower : SickPhase::Victim::kLeader;
     setup.sick_phase = {sickness, victim, time_to_hand_over(sickness)};
+    if (setup.witness) {
+      // Each command may wait half an election timeout for the sick voter. With the lowest limits,
+      // the leader has no room for the commands that arrive meanwhile.
+      setup.core.max_uncommitted_bytes = Options{}.max_uncommitted_bytes;
+    }
   }
 }
 
