@@ -648,12 +648,15 @@ class Run {
                  done);
     };
     const auto has_only_copy = [this] {
-      const std::optional<Status> now = statuses_.of(leader()->index());
-      const auto lacks_an_entry = [&](const PeerStatus& peer) {
-        return is_witness(peer.id.value() - 1) || peer.match < now->at.committed;
+      if (!setup_.witness || setup_.nodes != 3) {
+        return false;
+      }
+      const auto end_of_log = [this](std::size_t i) {
+        const LogPosition last = statuses_.of(i).value_or(Status{}).at.last;
+        return std::pair{last.term, last.index};
       };
-      return setup_.witness && now && now->at.role == Role::kLeader &&
-             std::ranges::all_of(now->peers, lacks_an_entry);
+      const auto witness = end_of_log(damaged());
+      return end_of_log((damaged() + 1) % 3) < witness || end_of_log((damaged() + 2) % 3) < witness;
     };
     if (status && status->configuration.voters.size() == setup_.nodes) {
       Machine* witness = setup_.witness ? &machine(damaged()) : nullptr;

@@ -80,7 +80,7 @@ void SickMembers::check(const SickPhase& phase) {
     const Duration latency = measure_latency();
     // A witness replaces a voter only after half an election timeout (last_for() in raft/pacing.h).
     const Duration allowed = cluster_.witness != nullptr ? kMeasurement : kAllowedSlowdown;
-    if (latency == Duration::max() && cluster_.has_only_copy()) {
+    if (latency == Duration::max() && phase.victim == Victim::kLeader && cluster_.has_only_copy()) {
       elections_at_cure_ = report_.counts["election"];  // no cure is possible
     } else if (latency - allowed > usual) {
       report_.note(std::string{"one member ("} + describe(phase.sickness) +

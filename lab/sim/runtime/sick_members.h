@@ -39,8 +39,8 @@ class SickMembers {
     std::function<Machine*()> leader;
     // Sends a write of this size to the node on the machine, which forwards it.
     std::function<void(Machine&, std::size_t, const Done&)> write;
-    // Returns whether the leader has committed an entry with the witness alone. No other member can
-    // then lead, until the leader has delivered that entry.
+    // Returns whether only the leader and the witness of three members have an entry. The witness
+    // then refuses to vote for the third member, until the leader has delivered that entry.
     std::function<bool()> has_only_copy;
   };
 
