@@ -648,15 +648,7 @@ class Run {
                  done);
     };
     const auto has_only_copy = [this] {
-      if (!setup_.witness || setup_.nodes != 3) {
-        return false;
-      }
-      const auto end_of_log = [this](std::size_t i) {
-        const LogPosition last = statuses_.of(i).value_or(Status{}).at.last;
-        return std::pair{last.term, last.index};
-      };
-      const auto witness = end_of_log(damaged());
-      return end_of_log((damaged() + 1) % 3) < witness || end_of_log((damaged() + 2) % 3) < witness;
+      return setup_.witness && setup_.nodes == 3 && statuses_.is_ahead_of_another(damaged());
     };
     if (status && status->configuration.voters.size() == setup_.nodes) {
       Machine* witness = setup_.witness ? &machine(damaged()) : nullptr;

@@ -2,6 +2,7 @@
 // question lets some simulated time pass.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <functional>
@@ -45,6 +46,17 @@ class ReplicaStatuses {
     }
     world_.run_until([&] { return lags->has_value(); }, kAnswerTime);
     return lags->value_or(true);
+  }
+
+  // Returns whether the log of node `i` is more up to date than another node's log.
+  bool is_ahead_of_another(std::size_t i) {
+    const auto end_of_log = [this](std::size_t node) {
+      const LogPosition last = of(node).value_or(Status{}).at.last;
+      return std::pair{last.term, last.index};
+    };
+    const auto own = end_of_log(i);
+    return std::ranges::any_of(world_.machines(),
+                               [&](const auto& other) { return end_of_log(other->index()) < own; });
   }
 
  private:
