@@ -38,8 +38,11 @@ class ClusterObserver final : public RuntimeObserver {
     }
     // A node can win an election and learn of a later term in the same turn.
     if (what == StateChange::kBecameLeader && at.role == Role::kLeader) {
-      ++counts_["election"];
       const NodeId first = leaders_.emplace(at.term, at.id).first->second;
+      // Late votes can elect a node after a later term already has a leader, which keeps leading.
+      if (at.term == leaders_.rbegin()->first) {
+        ++counts_["election"];
+      }
       if (first != at.id) {
         bug("two leaders in one term: " + name_of_node(first) + " and " + describe(at));
       }
