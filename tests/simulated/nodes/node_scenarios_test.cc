@@ -92,8 +92,6 @@ TEST_F(NodeScenarios, Scenario25APausedLeaderReadsTheWritesOfItsSuccessor) {
   EXPECT_EQ(get(first, "a"), "2");
 }
 
-// After a restart, only the newest part of a long log is in memory, and the state machines begin
-// with an empty state.
 // A paused leader closes no connections, so only the timeout detects its failure.
 TEST_F(NodeScenarios, AFailoverUsuallyTakesOneElectionTimeout) {
   const Options defaults;
@@ -111,6 +109,8 @@ TEST_F(NodeScenarios, AFailoverUsuallyTakesOneElectionTimeout) {
   EXPECT_GE(in_time, 16) << "a split vote takes longer";
 }
 
+// After a restart, only the newest part of a long log is in memory, and the state machines begin
+// with an empty state.
 TEST_F(NodeScenarios, ALogThatIsLargerThanItsWindowInMemoryIsAppliedAfterAPowerFailure) {
   const std::string large(200'000, 'x');
   for (int i = 0; i < 12; ++i) {
