@@ -29,7 +29,7 @@ std::size_t BufferedStream::receive_limit() const {
 void BufferedStream::received(std::string_view bytes) {
   set_paused((buffered() > 0 || bytes.size() > kBytesPerTurn) && !may_read_ahead());
   if (input_.empty() || input_.back().bytes.size() >= kBytesPerTurn) {
-    input_.push_back({{}, shares_.accepted_writes()});
+    input_.push_back({{}, shares_.accepted_writes(connection_)});
   }
   input_.back().bytes += bytes;
   buffered_ += bytes.size();
@@ -64,8 +64,8 @@ void BufferedStream::deliver() {
   }
 }
 
-std::uint64_t BufferedStream::arrival() const {
-  return is_delivering_ ? input_.front().arrival : shares_.accepted_writes();
+AcceptedWrites BufferedStream::arrival() const {
+  return is_delivering_ ? input_.front().arrival : shares_.accepted_writes(connection_);
 }
 
 void BufferedStream::want(bool more) {

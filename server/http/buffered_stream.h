@@ -35,7 +35,7 @@ class BufferedStream final : public env::Stream, private env::StreamEvents {
   [[nodiscard]] std::size_t buffered() const { return buffered_; }
   // Returns FairShares::accepted_writes() at the arrival of the bytes that deliver() is passing on.
   // Outside of deliver(), returns the current value.
-  [[nodiscard]] std::uint64_t arrival() const;
+  [[nodiscard]] AcceptedWrites arrival() const;
 
   void listen(env::StreamEvents& events) override { events_ = &events; }
   void send(std::span<const Bytes> parts) override { socket_->send(parts); }
@@ -46,7 +46,7 @@ class BufferedStream final : public env::Stream, private env::StreamEvents {
  private:
   struct Piece {
     std::string bytes;
-    std::uint64_t arrival = 0;
+    AcceptedWrites arrival;
   };
 
   void opened() override { events_->opened(); }

@@ -189,7 +189,7 @@ rpc::RequestTicket FairShares::admit_request(const MeteredConnection& connection
                                           bytes + kRequestOverhead);
 }
 
-rpc::RequestTicket FairShares::admit_write(const MeteredConnection& connection,
+rpc::RequestTicket FairShares::admit_write(MeteredConnection& connection,
                                            const ArrivedWrite& write) {
   if (connection.group_ != &authenticated_) {  // must not fill the queue of the other group
     return admit_request(connection, write.bytes);

@@ -126,9 +126,11 @@ class FairShares {
   [[nodiscard]] rpc::RequestTicket admit_request(const MeteredConnection& connection,
                                                  std::size_t bytes) const;
   // Does the same for a write, and also returns null if the member is overloaded.
-  [[nodiscard]] rpc::RequestTicket admit_write(const MeteredConnection& connection,
+  [[nodiscard]] rpc::RequestTicket admit_write(MeteredConnection& connection,
                                                const ArrivedWrite& write);
-  [[nodiscard]] std::uint64_t accepted_writes() const { return writes_.accepted(); }
+  [[nodiscard]] AcceptedWrites accepted_writes(const MeteredConnection& connection) const {
+    return writes_.accepted(connection.pending_);
+  }
 
   // ---- Turns
 

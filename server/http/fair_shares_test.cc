@@ -211,7 +211,7 @@ TEST_F(FairSharesTest, RequestsStayPendingAfterTheirConnectionIsClosed) {
 }
 
 TEST_F(FairSharesTest, UnauthenticatedRequestsTakeNothingFromAuthenticatedOnes) {
-  const TestConnection& anonymous = accept("a");
+  TestConnection& anonymous = accept("a");
   while (auto ticket = shares.admit_write(anonymous, {10'000 - kRequestOverhead})) {
     tickets.push_back(std::move(ticket));
   }

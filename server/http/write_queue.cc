@@ -32,12 +32,13 @@ class PendingWrite final : public rpc::PendingRequest {
 
 }  // namespace
 
-rpc::RequestTicket WriteQueue::admit(const PendingTotals& connection, const ArrivedWrite& write,
+rpc::RequestTicket WriteQueue::admit(PendingTotals& connection, const ArrivedWrite& write,
                                      Instant now) {
-  if (refuses(connection, accepted_ - write.arrival, now)) {
+  if (refuses(connection, write.arrival, now)) {
     return nullptr;
   }
-  ++accepted_;
+  ++pending_.accepted_writes;
+  ++connection.accepted_writes;
   const bool needs_permit = !write.has_permit && *pending_.bytes >= options_.max_write_bytes / 2;
   auto ticket = std::make_shared<PendingWrite>(connection, pending_, write.bytes + kRequestOverhead,
                                                write.has_permit || needs_permit);
@@ -45,8 +46,9 @@ rpc::RequestTicket WriteQueue::admit(const PendingTotals& connection, const Arri
   return ticket;
 }
 
-bool WriteQueue::refuses(const PendingTotals& connection, std::uint64_t ahead_in_input,
+bool WriteQueue::refuses(const PendingTotals& connection, const AcceptedWrites& arrival,
                          Instant now) {
+  const std::uint64_t ahead_in_input = pending_.accepted_writes - arrival.of_port;
   if (ahead_in_input + *pending_.writes < options_.max_queued_writes) {
     return false;
   }
@@ -54,9 +56,12 @@ bool WriteQueue::refuses(const PendingTotals& connection, std::uint64_t ahead_in
     long_since_ = now;
   }
   last_long_ = now;
-  // A connection that sends little gets its turns early, and has few pending writes.
-  const bool sends_little =
-      ahead_in_input < options_.max_queued_writes && has_few_writes(connection);
+  // Any connection can wait long for a turn, so lateness alone doesn't show that it sends much. The
+  // allowance is small, because each of many busy connections gets it.
+  const std::uint64_t own_ahead = connection.accepted_writes - arrival.of_connection;
+  const bool has_backlog =
+      ahead_in_input >= options_.max_queued_writes && own_ahead * 100 >= options_.max_queued_writes;
+  const bool sends_little = !has_backlog && has_few_writes(connection);
   return now - long_since_ >= kMaxWriteBurst && !sends_little;
 }
 

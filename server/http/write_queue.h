@@ -5,7 +5,8 @@
 // If the event loop is the bottleneck, writes wait in the first place. If a disk, the store or the
 // leader is, they wait in the second. The length of the queue is the sum of both. Input that still
 // waits is not parsed yet, so its writes cannot be counted. Instead, this class counts how many
-// other writes it has accepted between the arrival of a write and its turn.
+// other writes it has accepted between the arrival of a write and its turn. A connection with few
+// writes of its own in both places is never refused for the length of the queue.
 //
 // Half of the queue's memory is for writes with a permit (server/grpc/message_memory.h). A write
 // without a permit uses the other half, or waits for a permit if that half is full.
@@ -31,11 +32,18 @@ struct PendingTotals {
 
   std::shared_ptr<Total> bytes = std::make_shared<Total>(0);
   std::shared_ptr<Total> writes = std::make_shared<Total>(0);
+  std::uint64_t accepted_writes = 0;  // including those that have ended
+};
+
+// The numbers of writes that were accepted up to some moment.
+struct AcceptedWrites {
+  std::uint64_t of_port = 0;
+  std::uint64_t of_connection = 0;
 };
 
 struct ArrivedWrite {
   std::size_t bytes = 0;
-  std::uint64_t arrival = 0;  // the value of WriteQueue::accepted() when the write arrived
+  AcceptedWrites arrival = {};  // the value of WriteQueue::accepted() when the write arrived
   bool has_permit = false;
 };
 
@@ -43,22 +51,22 @@ class WriteQueue {
  public:
   explicit WriteQueue(const HttpOptions& options) : options_(options) {}
 
-  // Returns the number of writes that were accepted so far.
-  [[nodiscard]] std::uint64_t accepted() const { return accepted_; }
+  [[nodiscard]] AcceptedWrites accepted(const PendingTotals& connection) const {
+    return {pending_.accepted_writes, connection.accepted_writes};
+  }
   // Counts a write as pending, also for its connection, until the last copy of the ticket is
   // destroyed. Returns null if the write is refused. The ticket says whether it needs a permit.
-  [[nodiscard]] rpc::RequestTicket admit(const PendingTotals& connection, const ArrivedWrite& write,
+  [[nodiscard]] rpc::RequestTicket admit(PendingTotals& connection, const ArrivedWrite& write,
                                          Instant now);
   // Ends the overload if few writes are pending. Requires: no input waits for its turn.
   void on_input_drained();
 
  private:
-  bool refuses(const PendingTotals& connection, std::uint64_t ahead_in_input, Instant now);
+  bool refuses(const PendingTotals& connection, const AcceptedWrites& arrival, Instant now);
   [[nodiscard]] bool has_few_writes(const PendingTotals& totals) const;
 
   const HttpOptions& options_;
   PendingTotals pending_;  // the number of all writes, and the bytes of those without a permit
-  std::uint64_t accepted_ = 0;
   // The first and the last time at which a write of the current burst has found a long queue.
   Instant long_since_ = kNever;
   Instant last_long_;
