@@ -36,7 +36,7 @@ BAD_VALUES = {"replicas=0": "replicas", "replicas=three": "replicas", "replicaCo
               "initialClusterState=old": "initialClusterState", "restore.enabled=true,restore.at=5": "Set storage.directory",
               "restore.enabled=true,storage.directory=new": "either restore.at or",
               "restore.enabled=true,storage.directory=new,restore.at=5,restore.snapshot=a.db": "either restore.at or",
-              "restore.enabled=true,storage.directory=new,restore.at=10m": "a fixed moment"}
+              "restore.enabled=true,storage.directory=new,restore.at=10m": "a fixed point in time"}
 REVISION_BUMP = 1_000_000_000
 
 
