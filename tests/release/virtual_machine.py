@@ -53,8 +53,9 @@ def make_boot_files(folder, program):
     (root / "bin").mkdir(parents=True)
     shutil.copy(PACKAGES / "usr/bin/busybox", root / "bin")
     output_of("strip", "-o", root / "bin/quorate", program)
-    for library in re.findall(r"(/\S+) \(0x", run("ldd", program).stdout):
-        output_of("install", "-D", library, f"{root}{library}")
+    # The guest has no ld.so.cache, so the libraries go to /lib. Only the loader, which has no name here, keeps its path.
+    for name, path in re.findall(r"(?:(\S+) => )?(/\S+) \(0x", run("ldd", program).stdout):
+        output_of("install", "-D", path, root / "lib" / name if name else f"{root}{path}")
     modules = [each for name in ("virtio_blk", "virtio_net", "xfs") for each in copy_module(name, root)]
     (root / "init").write_text(INIT.format(modules=" ".join(dict.fromkeys(modules))))
     (root / "init").chmod(0o755)
