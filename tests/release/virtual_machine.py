@@ -53,7 +53,7 @@ def make_boot_files(folder, program):
     (root / "bin").mkdir(parents=True)
     shutil.copy(PACKAGES / "usr/bin/busybox", root / "bin")
     output_of("strip", "-o", root / "bin/quorate", program)
-    # The guest has no ld.so.cache, so the libraries go to /lib. Only the loader, which has no name here, keeps its path.
+    # The guest has no ld.so.cache, so the libraries go to /lib. Only the dynamic loader keeps its absolute path.
     for name, path in re.findall(r"(?:(\S+) => )?(/\S+) \(0x", run("ldd", program).stdout):
         output_of("install", "-D", path, root / "lib" / name if name else f"{root}{path}")
     modules = [each for name in ("virtio_blk", "virtio_net", "xfs") for each in copy_module(name, root)]
