@@ -7,6 +7,7 @@ import base64
 import contextlib
 import http.client
 import json
+import os
 import signal
 import subprocess
 import sys
@@ -90,9 +91,11 @@ class Member(Etcdctl):
         assert not self.is_running(), f"{self.name} runs already"
         assert not self.has_crashed(), f"{self.name} has crashed"
         self._stop_signal = None
+        # The server would read the settings of our scripts, such as QUORATE_JOBS, as flags.
+        environment = {name: value for name, value in os.environ.items() if not name.startswith("QUORATE_")}
         with self.log_file.open("ab") as log:
             self._log_start = log.tell()
-            self.process = subprocess.Popen(self.command(), **{"stdout": log, "stderr": log, **options})
+            self.process = subprocess.Popen(self.command(), **{"stdout": log, "stderr": log, "env": environment, **options})
 
     def start(self):
         """Starts the process, and waits until it serves. Cluster.start() starts members that need each other."""
