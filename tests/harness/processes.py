@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -35,6 +36,12 @@ def output_of(*command, **options):
     if done.returncode != 0:
         raise AssertionError(f"`{' '.join(done.args)}` ended with {done.returncode}:\n{done.stdout}{done.stderr}")
     return done.stdout.strip()
+
+
+def shared_libraries(*programs):
+    """Returns the libraries that the programs need, by their relative path in a root file system without ld.so.cache."""
+    found = re.findall(r"(?:(\S+) => )?(/\S+) \(0x", run("ldd", *programs).stdout)
+    return {f"lib/{name}" if name else path[1:]: path for name, path in found}  # only the dynamic loader has no name
 
 
 @contextlib.contextmanager

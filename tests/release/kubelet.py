@@ -10,7 +10,6 @@ import hashlib
 import io
 import json
 import os
-import re
 import shutil
 import socket
 import tarfile
@@ -19,6 +18,7 @@ import time
 from pathlib import Path
 
 from harness.kubeadm import Client, Pod, control_plane, execute, wait_until
+from harness.processes import shared_libraries
 
 SUBNET = "198.51.100"  # of the pods; the private network has no link to the outside
 NODE_ADDRESS = f"{SUBNET}.1"
@@ -82,8 +82,8 @@ def import_program(name, program, aliases, entrypoint=(), tools=()):
     """Creates the image `name`, which has a program under each of its aliases, these tools of PATH, and their libraries."""
     layer = io.BytesIO()
     with tarfile.open(fileobj=layer, mode="w", dereference=True) as files:
-        for library in set(re.findall(r"(/\S+) \(0x", execute("ldd", program, *map(shutil.which, tools), check=False))):
-            files.add(library)
+        for target, library in shared_libraries(program, *map(shutil.which, tools)).items():
+            files.add(library, target)
         for tool in tools:
             files.add(shutil.which(tool), f"bin/{tool}")
         files.add(program, f"bin/{aliases[0]}")

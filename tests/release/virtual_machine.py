@@ -10,7 +10,8 @@ import struct
 import subprocess
 from dataclasses import dataclass
 
-from harness import ROOT, output_of, run
+from harness import ROOT, output_of
+from harness.processes import shared_libraries
 
 SECTOR = 512
 PACKAGES = ROOT / "build/debian/guest"
@@ -53,9 +54,8 @@ def make_boot_files(folder, program):
     (root / "bin").mkdir(parents=True)
     shutil.copy(PACKAGES / "usr/bin/busybox", root / "bin")
     output_of("strip", "-o", root / "bin/quorate", program)
-    # The guest has no ld.so.cache, so the libraries go to /lib. Only the dynamic loader keeps its absolute path.
-    for name, path in re.findall(r"(?:(\S+) => )?(/\S+) \(0x", run("ldd", program).stdout):
-        output_of("install", "-D", path, root / "lib" / name if name else f"{root}{path}")
+    for target, library in shared_libraries(program).items():
+        output_of("install", "-D", library, root / target)
     modules = [each for name in ("virtio_blk", "virtio_net", "xfs") for each in copy_module(name, root)]
     (root / "init").write_text(INIT.format(modules=" ".join(dict.fromkeys(modules))))
     (root / "init").chmod(0o755)
