@@ -24,6 +24,10 @@ set_tests_properties(build PROPERTIES FIXTURES_SETUP build)
 """
 
 
+def commit_all(folder):
+    output_of("sh", "-ec", "git add .; git -c user.name=a -c user.email=a@example.com commit -qm files", cwd=folder)
+
+
 @pytest.fixture
 def night(folder):
     """Returns a function that runs the command, and returns its exit code, the steps that ran, and the record."""
@@ -36,7 +40,8 @@ def night(folder):
     for name in "first", "second", "third", "build":
         (folder / f"build/{name}.sh").touch()
     (folder / ".gitignore").write_text("build\n")
-    output_of("sh", "-ec", "git init -q; git add .; git -c user.name=a -c user.email=a@example.com commit -qm steps", cwd=folder)
+    output_of("git", "init", "-q", cwd=folder)
+    commit_all(folder)
 
     def run_night(*words):
         (folder / "build/runs").write_text("")
@@ -78,14 +83,30 @@ def test_skipped_tests_are_recorded_and_are_no_pass(night, folder):
     assert night("--continue")[1] == ["second", "third"]
 
 
+def test_skipped_unit_tests_are_recorded(night, folder):
+    (folder / "build/first.sh").write_text("echo '5 skipped (files_test: 5)'; echo 10 passed, 0 failed")
+    (folder / "build/second.sh").write_text("echo '5 skipped (files_test: 5)'; echo 0 passed, 0 failed")
+    assert [result for result, _ in night()[2]] == ["passed (5 skipped)", "skipped", "passed"]
+
+
 def test_a_night_keeps_its_seed_until_the_next_one_begins(night, folder):
     (folder / "build/first.sh").write_text("echo $QUORATE_NIGHT_SEED $RC_PARAMS > ../seed; false")
     record, seed = folder / "docs/night.md", folder / "build/seed"
     night()
     record.write_text(record.read_text().replace(f"night is {seed.read_text().split()[0]}", "night is 17"))
-    for words, is_kept in (["--continue"], True), (["first"], True), ([], False):
+    for words in ["--continue"], ["first"]:
         night(*words)
-        assert (seed.read_text() == "17 seed=17\n") == is_kept
+        assert seed.read_text() == "17 seed=17\n"
+    commit_all(folder)
+    night()
+    assert seed.read_text() != "17 seed=17\n"
+
+
+def test_a_new_night_does_not_erase_uncommitted_failures(night, folder):
+    (folder / "build/first.sh").write_text("echo wrong answer; false")
+    rows = night()[2]
+    assert night() == (2, [], rows)
+    assert "wrong answer" in (folder / "build/night/first.log").read_text()
 
 
 def test_the_nightly_tests_use_the_seed_of_the_night(folder):
@@ -147,6 +168,37 @@ def test_a_signal_stops_all_processes_and_the_interruption_is_recorded(night, fo
     (folder / "build/first.sh").write_text("")
     assert night("first")[2][0][0] == "passed after an interruption"
     assert "wrong answer" in log.read_text()
+
+
+def test_a_process_of_another_user_does_not_keep_the_rest_alive(folder):
+    """The test needs no second user: the first process that the supervisor signals refuses all signals."""
+    supervisor = f"""
+import os, runpy
+refusing, kill = [], os.kill
+def kill_unless_first(process, number):
+    refusing[:] = refusing or [process]
+    if process in refusing:
+        raise PermissionError
+    kill(process, number)
+os.kill = kill_unless_first
+runpy.run_path("{ROOT}/scripts/supervise", run_name="__main__")
+"""
+    two_daemons = "for each in 1 2; do sleep 600 >/dev/null 2>&1 & echo $!; done"
+    done = run(sys.executable, "-c", supervisor, "sh", "-c", two_daemons)
+    survivors = [each for each in done.stdout.split() if Path("/proc", each, "cwd").exists()]
+    run("kill", *survivors)
+    assert len(survivors) == 1 and done.stderr == f"supervise: cannot stop these processes: {survivors[0]}\n"
+
+
+def test_an_interruption_does_not_hide_a_failed_test_case(night, folder):
+    (folder / "build/first.sh").write_text("echo FAILED a_test.py::test_first; exec sleep 600")
+    log = folder / "build/night/first.log"
+    with background("scripts/dev/night", "first", cwd=folder, stdout=subprocess.DEVNULL) as runner:
+        until(lambda: log.exists() and "FAILED" in log.read_text())
+        runner.terminate()
+        runner.wait(TIMEOUT)
+    (folder / "build/first.sh").write_text("")
+    assert night("first")[2][0][0] == "passed after a failure"
 
 
 def test_pytest_names_a_failed_test_before_it_runs_the_next_one(folder):
