@@ -222,7 +222,7 @@ step(night waits rpcs_newest ${pytest} tests/server/rpcs --etcd=newest --night -
 seeds(runs 12)
 step(night waits snapshots_oldest ${pytest} tests/server/snapshots_test.py --etcd=oldest -k history --seeds=${runs})
 step(night waits snapshots_newest ${pytest} tests/server/snapshots_test.py --etcd=newest -k history --seeds=${runs})
-step(night waits random_newest ${pytest} tests/server/random_requests_test.py --etcd=newest)
+step(night waits random_newest ${pytest} tests/server/random_requests_test.py --etcd=newest --seeds=${runs})
 step(night waits patroni ${with_night_packages} ${night_pytest} tests/server/patroni_test.py)
 step(night waits etcd_suite ${with_night_packages} ${night_pytest} tests/server/etcd_suite_test.py)
 step(night waits clients_newest ${pytest} ${client_tests} --etcd=newest)
