@@ -17,7 +17,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from harness import Member, encoded, in_parallel, output_of
+from harness import ROOT, Member, encoded, in_parallel, output_of
 from virtual_machine import SECTOR, Guest, make_boot_files, read_trace
 
 pytestmark = pytest.mark.night
@@ -40,9 +40,15 @@ def write_to(image, writes):
             os.pwrite(file.fileno(), data, offset)
 
 
+def sectors_of(offset, data):
+    """Splits a write. The superblock stays whole, because ext4 refuses to mount a torn one until e2fsck has repaired it."""
+    size = max(len(data), SECTOR) if offset == 0 else SECTOR
+    return [(offset + at, data[at:at + size]) for at in range(0, len(data), size)]
+
+
 def surviving(writes):
     """Returns the parts of unflushed writes that reach the disk: none, all, random writes, or random sectors."""
-    sectors = [(offset + at, data[at:at + SECTOR]) for offset, data in writes for at in range(0, len(data), SECTOR)]
+    sectors = [sector for write in writes for sector in sectors_of(*write)]
     return random.choice([[], writes, *([each for each in parts if random.random() < 0.5] for parts in (writes, sectors))])
 
 
@@ -53,6 +59,7 @@ class Machine(contextlib.ExitStack):
         super().__init__()
         self.mount = f"mount -t {file_system} -o {options}"
         self.trace, self.flushed, self.after_cut = folder / "trace", folder / "flushed", folder / "after-cut"
+        self.failed_disk = ROOT / f"build/power-cut-{file_system}-{options}.img"
         self.flushed.touch()
         os.truncate(self.flushed, DISK_BYTES)
         output_of(*MKFS[file_system], self.flushed)
@@ -124,16 +131,28 @@ class Machine(contextlib.ExitStack):
         cuts = self.choose_cuts(flushes, cuts_per_phase)
         for flush in flushes:
             if flush.position in cuts:
-                self.guest.shell("umount /mnt && blockdev --flushbufs /dev/vdb")
-                output_of("cp", self.flushed, self.after_cut)
-                write_to(self.after_cut, surviving(flush.writes) if flush is not flushes[-1] else [])
-                self.guest.shell(f"{self.mount} /dev/vdb /mnt")
-                self.start()
-                self.check_puts(flush.position)
-                self.client.put("later", "value")
-                self.stop()
+                self.check_cut(flush.position, surviving(flush.writes) if flush is not flushes[-1] else [])
             write_to(self.flushed, flush.writes)
         return len(cuts)
+
+    def check_cut(self, position, unflushed):
+        """Starts the member on a disk with the flushed writes and these others. Keeps that disk if the check fails."""
+        def build_disk(image):
+            output_of("cp", self.flushed, image)
+            write_to(image, unflushed)
+
+        self.guest.shell("umount /mnt && blockdev --flushbufs /dev/vdb")
+        build_disk(self.after_cut)
+        try:
+            self.guest.shell(f"{self.mount} /dev/vdb /mnt")
+            self.start()
+            self.check_puts(position)
+            self.client.put("later", "value")
+        except Exception:
+            build_disk(self.failed_disk)
+            print(f"{self.failed_disk} is the disk after the cut at {position}, before it was mounted")
+            raise
+        self.stop()
 
     def check_puts(self, cut):
         answer = self.client.call("kv/range", key=encoded("\0"), range_end=encoded("\0"))
@@ -168,3 +187,4 @@ def test_a_file_system_that_does_not_flush_the_disk_loses_puts(boot_files, folde
         machine.record_first_start()
         with pytest.raises(AssertionError, match="acknowledged puts are lost"):
             machine.cut_the_power(0)
+        machine.failed_disk.unlink()
