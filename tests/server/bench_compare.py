@@ -22,9 +22,9 @@ ROWS = [
     ("restart of a member after `kill -9`, s", "restart", "took_s"),
     ("new leader after `kill -9` of the leader, s", "kill-leader", "took_s"),
     ("slowest write during that failover, ms", "kill-leader", "max_ms"),
-    ("resident memory per member just after loading, MiB", "steady", "peak_resident_mib"),
-    ("resident memory per member at the end of the run, MiB", "saturate", "peak_resident_mib"),
-    ("the same without mapped files, MiB", "saturate", "anonymous_mib"),
+    ("peak resident memory just after loading, MiB", "steady", "peak_resident_mib"),
+    ("peak resident memory during the write burst, MiB", "saturate", "peak_resident_mib"),
+    ("memory without mapped files after that burst, MiB", "saturate", "anonymous_mib"),
 ]
 
 
