@@ -2,9 +2,11 @@
 #pragma once
 
 #include <deque>
+#include <map>
 #include <optional>
 #include <string>
 
+#include "base/time.h"
 #include "testing/machine_checker.h"
 
 namespace quorate::testing {
