@@ -8,7 +8,7 @@
 
 #include "base/time.h"
 #include "quorate/raft/status.h"
-#include "server/stats/server_stats.h"
+#include "server/cluster/member_condition.h"
 
 namespace quorate::server {
 
