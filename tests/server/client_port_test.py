@@ -337,14 +337,15 @@ def test_the_waiting_transactions_of_frozen_connections_delay_no_write(port):
 # ---- What authenticated clients can make the port hold is bounded
 
 def test_waiting_transactions_stay_within_the_budget(port):
-    port.start()
+    # A transaction counts as a write until it is parsed, so a slow machine would otherwise shed most of them.
+    port.start("--max-queued-writes=20000")
     port.member.put("large", "v" * 1_000_000)
     body = framed("KV.Txn", compare=[{"key": b"k"}] * 128, success=[{"request_range": {"key": b"large"}}],
                   failure=[{"request_range": {"key": b"k"}}] * 128)
     for _ in range(100):
         port.send_and_freeze(calls_of(150, "KV.Txn", body))
+    until(lambda: port.metric("quorate_responses_waiting") > 10_000, "the transactions wait")
     port.wait_until_idle()
-    assert port.metric("quorate_responses_waiting") > 5000
     assert port.member.memory() - port.metric("quorate_responses_granted_bytes") < 200 * MIB
 
 
@@ -354,8 +355,8 @@ def test_waiting_reads_keep_no_unknown_fields(small_port):
     message = framed("KV.Range", key=b"large")[5:] + b"\x7a\x00" * 7000
     for _ in range(4):
         small_port.send_and_freeze(calls_of(400, "KV.Range", struct.pack(">BI", 0, len(message)) + message))
+    until(lambda: small_port.metric("quorate_responses_waiting") > 1000, "the reads wait")
     small_port.wait_until_idle()
-    assert small_port.metric("quorate_responses_waiting") > 1000
     assert small_port.member.memory() < 200 * MIB
 
 
