@@ -29,13 +29,13 @@ setup:
 	@scripts/setup
 
 demo:
-	@echo "This checks for missing packages, and compiles the Raft core with its tools, which takes about a minute."
+	@echo "This checks for missing packages, and compiles the Raft core with its tools, which takes a minute or two."
 	@scripts/setup core
 	@./dev build --without-server release quorate-lab
 	@scripts/demo build/quorate-lab
 
 counter:
-	@echo "This checks for missing packages, and compiles the library, which takes two or three minutes."
+	@echo "This checks for missing packages, and compiles the library, which takes about three minutes."
 	@scripts/setup core
 	@./dev build --without-server release example_counter
 
