@@ -429,6 +429,7 @@ class FullMemoryTest : public LargeRevisionTest {
  protected:
   FullMemoryTest() : LargeRevisionTest(scarce_memory()) {
     context.settings.watches.recent_batch_bytes = 5000;
+    waiter.set_connection(1);  // otherwise it would wait because of the limit per connection
     client.read_slowly();
     delete_under_watch();
     run_hub();
