@@ -109,6 +109,35 @@ TEST(Answers, ATransferToTheLeaderItselfIsDone) {
   EXPECT_TRUE(member.leads());
 }
 
+TEST(Answers, ATransferToANonVoterIsRefused) {
+  Member member = leading();
+  member.transfer(1, 4);
+  EXPECT_TRUE(member.refused(1, Refusal::kInvalid));
+  member.propose(2);
+  EXPECT_FALSE(member.refused(2, Refusal::kTransferring));
+}
+
+TEST(Answers, ASecondTransferIsRefusedWhileTheFirstIsPending) {
+  Member member = leading();
+  member.transfer(1, 2);
+  member.transfer(2, 3);
+  EXPECT_FALSE(member.answer(1).has_value());
+  EXPECT_TRUE(member.refused(2, Refusal::kTransferring));
+  EXPECT_TRUE(member.sent<TimeoutNow>(3).empty());
+}
+
+TEST(Answers, ALeaderAppendsOnlyThePrefixOfABatchThatFits) {
+  TestOptions options = plain();
+  options.max_uncommitted_bytes = 1000;
+  Member member = leading(options);
+  const Bytes small = Bytes::copy_of(std::string_view{"x"});
+  const Bytes large = Bytes::copy_of(std::string_view{std::string(1000, 'x')});
+  member.propose_batch(1, std::vector{small, small, large, small});
+  ASSERT_TRUE(member.answer(1).has_value());
+  EXPECT_EQ(std::get<Appended>(member.answer(1)->outcome).count, 2U);
+  EXPECT_EQ(member.basic_status().last, at(3, 1));
+}
+
 TEST(Answers, ATransferIsCancelledIfItsTargetIsNoLongerAVoter) {
   for (const std::vector<NodeId>& learners : {std::vector<NodeId>{}, {n(3)}}) {
     Member member = leading();

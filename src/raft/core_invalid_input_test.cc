@@ -100,6 +100,40 @@ TEST(Input, TheDefaultsAreNotChangedByAccident) {
   EXPECT_EQ(options.compaction_tail, 1000U);
 }
 
+TEST(Input, AFollowerUsesANewElectionTimeoutImmediately) {
+  TestOptions options = plain();
+  Member member = following(options);
+  const Duration old_timeout = options.election_timeout;
+  options.election_timeout *= 10;
+  options.max_pending_reads = 1;  // not a duration
+  ASSERT_TRUE(member.set_durations(options).has_value());
+  EXPECT_EQ(member.raft().options().max_pending_reads, plain().max_pending_reads);
+  member.pass(3 * old_timeout);
+  EXPECT_TRUE(member.follows());
+  member.tick_at_deadline();
+  EXPECT_EQ(member.basic_status().role, Role::kCandidate);
+}
+
+TEST(Input, InvalidDurationsChangeNothing) {
+  TestOptions options = plain();
+  Member member = following(options);
+  options.heartbeat_interval = options.election_timeout;
+  EXPECT_FALSE(member.set_durations(options).has_value());
+  EXPECT_EQ(member.raft().options().heartbeat_interval, plain().heartbeat_interval);
+}
+
+// A follower with a shorter timeout could vote while the leader's lease is still valid.
+TEST(Input, TheElectionTimeoutCannotChangeWithLeaseReads) {
+  TestOptions options = plain();
+  options.lease_reads = true;
+  Member member = following(options);
+  options.heartbeat_interval /= 2;
+  EXPECT_TRUE(member.set_durations(options).has_value());
+  options.election_timeout /= 2;
+  EXPECT_FALSE(member.set_durations(options).has_value());
+  EXPECT_EQ(member.raft().options().election_timeout, plain().election_timeout);
+}
+
 TEST(Input, OtherTimeoutsGrowWithTheElectionTimeout) {
   TestOptions options = plain();
   options.batch_delay = milliseconds{2};

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <variant>
@@ -154,6 +155,9 @@ class Member {
   void propose_bytes(std::size_t size) {
     take(Propose{RequestId{1}, Bytes::copy_of(std::string_view{std::string(size, 'x')})});
   }
+  void propose_batch(std::uint64_t id, std::span<const Bytes> commands) {
+    take(Propose{RequestId{id}, commands.front(), kNoNode, commands.subspan(1)});
+  }
   void report_delay(std::uint64_t follower, Duration delay) {
     take(ForwardingDelayed{n(follower), delay, 1});
   }
@@ -173,6 +177,7 @@ class Member {
   void snapshot(std::uint64_t index) { take(SnapshotTaken{Index{index}}); }
   void snapshot_failed(std::uint64_t peer) { take(SnapshotFailed{n(peer)}); }
   void set_witnesses(std::vector<NodeId> ids) { raft_.set_witnesses(std::move(ids)); }
+  Result<void> set_durations(const Options& options) { return raft_.set_durations(options); }
   void wake() { take(WakeUp{}); }
   void committed_elsewhere(LogPosition last) { take(CommittedElsewhere{last}); }
   [[nodiscard]] raft::GroupShare share() { return raft::GroupShare{raft_}; }
